@@ -52,7 +52,7 @@ def compile_grpcio() -> None:
 def compile_bare() -> None:
     """The bare loop."""
     from kvbench.load import bare
-    from kvbench.load.records import SHARED_SLOTS
+    from kvbench.load.load_records import SHARED_SLOTS
     from kvbench.net import table
 
     net = table.new_net(1, [("127.0.0.1", 1)], 1 << 16, 1 << 16)

@@ -9,8 +9,8 @@ import sys
 import time
 from collections import Counter
 
-from kvbench.store.sim.records import Met
 from kvbench.store.sim.seeds import outcomes
+from kvbench.store.sim.sim_records import Met
 
 PROGRESS_S = 2.0
 

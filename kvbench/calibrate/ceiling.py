@@ -21,8 +21,8 @@ from kvbench.client.dispatch import PROTOCOLS
 from kvbench.load import bare
 from kvbench.load.engine import FastEngine
 from kvbench.load.interface import EngineError, LoadEngine
+from kvbench.load.load_records import SHARED_SLOTS, SHARED_STOP, STOP_NOW
 from kvbench.load.plan import Keys, Operation, Phase, Plan, Values
-from kvbench.load.records import SHARED_SLOTS, SHARED_STOP, STOP_NOW
 from kvbench.measure.threads import own_tid, schedstat
 from kvbench.net import table
 from kvbench.ops.kinds import Kind

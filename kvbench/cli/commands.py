@@ -94,7 +94,7 @@ def schedule(workload: str, engines: tuple[str, ...], settings: tuple[str, ...],
         return trace_command(workload, engines, settings, trace, as_json)
     real = [name for name in engines if name.partition("?")[0] == "kubernetes"]
     if real:
-        from kvbench.cli.judging import judge_command
+        from kvbench.cli.conformance_check import judge_command
 
         return judge_command(workload, real, [name for name in engines if name not in real], settings, as_json)
     from kvbench.cli.scheduling import schedule_command

@@ -11,9 +11,9 @@ from rich.text import Text
 
 from kvbench.artifact.errors import ArtifactError
 from kvbench.cli import consoles
-from kvbench.compare import benchmarks, numbers, words
+from kvbench.compare import benchmarks, numbers, ratio_text
 from kvbench.compare.comparison import Comparison, Side
-from kvbench.compare.faults import FAULTS
+from kvbench.compare.fault_costs import FAULTS
 from kvbench.compare.folders import comparison_of
 from kvbench.compare.metrics import METRICS, SCHEDULING, Metric
 
@@ -34,7 +34,7 @@ def compare_command(folders: tuple[Path, ...], as_json: bool) -> None:
     for phase in comparison.phases:
         for operation in comparison.operations(phase):
             console.print(_table(comparison, phase, operation))
-    for line in (*words.sentences(comparison), *words.knees(comparison)):
+    for line in (*ratio_text.sentences(comparison), *ratio_text.knees(comparison)):
         console.print(line, highlight=False, markup=False, soft_wrap=True)
 
 
@@ -58,7 +58,7 @@ def _compare_benchmarks(paths: list[Path], as_json: bool) -> None:
         for place, side in enumerate(others, 1):
             ratio = comparison.compared(side, benchmarks.PHASE, name, mean).ratio
             if ratio is not None:
-                shown[place] += f" ({words.with_interval(ratio)})"
+                shown[place] += f" ({ratio_text.with_interval(ratio)})"
         table.add_row(Text(name), *map(Text, shown))
     console = consoles.stdout()
     console.print(table)
@@ -100,7 +100,7 @@ def _table(comparison: Comparison, phase: str, operation: str) -> Table:
             Text(side.name),
             metric.shown(figure.median) + (numbers.DOUBT if figure.is_doubtful else ""),
             spread,
-            words.REFERENCE if is_first else words.cell(comparison.compared(side, phase, operation, metric)),
+            ratio_text.REFERENCE if is_first else ratio_text.cell(comparison.compared(side, phase, operation, metric)),
         )
         named = metric.name
     return table

@@ -17,7 +17,7 @@ from kvbench.cli.gate_options import GateOptions, parse_duration, settled
 from kvbench.cli.running import confirm, default_folder
 from kvbench.compare.benchmarks import is_benchmarks
 from kvbench.compare.comparison import printable
-from kvbench.compare.faults import FAULTS
+from kvbench.compare.fault_costs import FAULTS
 from kvbench.config.pods_run import load_for_run
 from kvbench.config.workload import ConfigError, Workload, with_load
 from kvbench.gate import alternating, reports

@@ -20,7 +20,7 @@ from kvbench.cli import consoles
 from kvbench.cli.serving import QUOTA_GIB_MAX, is_loopback, parse_address, plan_addresses
 from kvbench.config.source import ConfigError
 from kvbench.jit.ahead import SNAPSHOT_READER, compile_ahead
-from kvbench.store.keyspace.records import Store
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.store.log.identity import Identity
 from kvbench.store.server import saved_snapshot
 from kvbench.store.server.folder import is_free, write_at, written_aside

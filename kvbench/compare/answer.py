@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from math import ceil
 from statistics import median
 
-from kvbench.compare import faults, metrics, numbers, words
+from kvbench.compare import fault_costs, metrics, numbers, ratio_text
 from kvbench.compare.comparison import Comparison, Figure, Side
 from kvbench.compare.curve import knee_of
 from kvbench.compare.metrics import Metric
@@ -88,8 +88,8 @@ def answer(comparison: Comparison, names: Sequence[str] = ()) -> Answer:
 
 def _of_faults(comparison: Comparison, called: Sequence[str], subject: Subject) -> Answer | None:
     """What the phase's first fault cost each side; None where one of them had none."""
-    firsts: dict[str, faults.Met] = {}
-    for met in faults.met(comparison, subject.phase):
+    firsts: dict[str, fault_costs.Met] = {}
+    for met in fault_costs.met(comparison, subject.phase):
         if met.operation == subject.operation and met.known("unavailable_s"):
             firsts.setdefault(met.side.key, met)
     if len(firsts) < len(comparison.sides):
@@ -165,7 +165,8 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
         )
         than = "times as many as" if rated else "times the time of"
         clauses = [
-            f"{words.times(ratio.estimate)} {than} {each.name}{words.interval(ratio)}" for each, ratio in _named(behind)
+            f"{ratio_text.times(ratio.estimate)} {than} {each.name}{ratio_text.interval(ratio)}"
+            for each, ratio in _named(behind)
         ]
         said = [f"{said[0]}, {_listed(clauses)}." if clauses else f"{said[0]}."]
     if level:
@@ -177,7 +178,7 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
         between = f"No difference was seen between {names} in {what}"
         between = "Between these no difference was seen" if said else between
         said.append(f"{between}; one {one} would have been.")
-    sure = next((words.how_sure(ratio) for _, ratio in ratios if ratio), "how they compare is not known")
+    sure = next((ratio_text.how_sure(ratio) for _, ratio in ratios if ratio), "how they compare is not known")
     return Answer(" ".join(said), f"{sure[0].upper()}{sure[1:]}.")
 
 

@@ -1,6 +1,6 @@
 """Every key of a study: type, unit, default, bounds and meaning, for what reads studies and what explains them."""
 
-from kvbench.compare.faults import FAULTS, LOST
+from kvbench.compare.fault_costs import FAULTS, LOST
 from kvbench.compare.metrics import CONFLICTS, DECISION, DISK, ERRORS, METRICS, POD_CPU, REQUESTS, STALL
 from kvbench.config.table import Key, KeyTable
 

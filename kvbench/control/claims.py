@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from kvbench.control.history import Claims
-from kvbench.control.plane.records import DELETE, DRAIN, EVICT, OPERATION_NAMES, SENT
+from kvbench.control.plane.plane_records import DELETE, DRAIN, EVICT, OPERATION_NAMES, SENT
 from kvbench.control.shares import Share
 from kvbench.ops.results import PhaseResult
 

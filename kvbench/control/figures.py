@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from kvbench.control.plane import records
+from kvbench.control.plane import plane_records
 from kvbench.control.shares import Share
 from kvbench.sched.reasons import explain
 from kvbench.sched.state import Engine
@@ -57,7 +57,7 @@ def unplaced(shares: Sequence[Share]) -> list[dict[str, Any]]:
     """Pods that fit nowhere, by reason, as ``kubectl describe pod`` says it."""
     share = next(share for share in shares if share.scheduler_number == 0)
     entries, state = share.plane.entries, share.scheduler.state
-    waiting = np.flatnonzero((entries["state"] == records.UNFIT) & (entries["gone"] == 0))
+    waiting = np.flatnonzero((entries["state"] == plane_records.UNFIT) & (entries["gone"] == 0))
     found: Counter[str] = Counter()
     first: dict[str, str] = {}
     room = int(share.row["key_room"])
@@ -87,7 +87,7 @@ def at_this_moment(shares: Sequence[Share], retired: Sequence[Share]) -> dict[st
     nodes = len(lead.kubelets)
     rooms = np.maximum(state.nodes.allocatable[: 2 * nodes], 1).reshape(2, nodes)
     requested = lead.used.reshape(nodes, -1)[:, :2].T / rooms
-    alive = np.isin(lead.kubelets["state"], (records.HERE, records.DRAINED))
+    alive = np.isin(lead.kubelets["state"], (plane_records.HERE, plane_records.DRAINED))
     alive = alive if alive.any() else ~alive
     columns = {"cpu": requested[0], "memory": requested[1], "pods": lead.kubelets["pods"]}
     return {

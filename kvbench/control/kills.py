@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from kvbench.config.pods import PodsWorkload
 from kvbench.config.pods_events import KILL, Event
-from kvbench.control.plane.records import SHARED_STOP, STOP_KILL
+from kvbench.control.plane.plane_records import SHARED_STOP, STOP_KILL
 from kvbench.control.shares import Share
 from kvbench.net import table
 

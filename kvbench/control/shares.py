@@ -13,15 +13,15 @@ from kvbench.admin.credentials import Credentials
 from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_events import DIE, DRAIN
 from kvbench.config.pods_run import FILL, NODES
-from kvbench.control.api.records import Api, new_api
+from kvbench.control.api.api_records import Api, new_api
 from kvbench.control.plane import kubelets, nodes
 from kvbench.control.plane.loop import run
-from kvbench.control.plane.records import OPERATION_NAMES, POD, Column, Kind, Plane
+from kvbench.control.plane.plane_records import OPERATION_NAMES, POD, Column, Kind, Plane
 from kvbench.control.tables import entries_of, new_plane
 from kvbench.load import recorder
 from kvbench.load.interface import EngineError
+from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase, Plan
-from kvbench.load.records import NEVER_NS
 from kvbench.measure.threads import own_tid, schedstat
 from kvbench.ops.results import ThreadUse
 from kvbench.sched.columns import ClusterError

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 import numpy as np
 
 from kvbench.config.pods import PodsWorkload
-from kvbench.control.api.records import READ_KEY_BYTES
+from kvbench.control.api.api_records import READ_KEY_BYTES
 from kvbench.control.manifests import node_text, shared_text
 from kvbench.control.plane import kubelets, objects
-from kvbench.control.plane.records import (
+from kvbench.control.plane.plane_records import (
     ABSENT,
     COMMON_SLOTS,
     ENTRY,

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from kvbench.config.pods_events import DIE, FOREVER, JOIN, KILL, Event
-from kvbench.control.plane.records import DRAINED, EMPTIED, HERE, SILENT, STEP, UNREACHABLE, Column
+from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, STEP, UNREACHABLE, Column
 
 AFTERWARDS_S = 0.5
 """A phase lasts so much longer than a scheduler that was killed is away."""

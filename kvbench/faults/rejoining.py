@@ -15,7 +15,7 @@ from kvbench.admin.connect import connect
 from kvbench.admin.etcd import EtcdAdmin
 from kvbench.store.log import append, mark
 from kvbench.store.log.identity import Identity as LogIdentity
-from kvbench.store.log.records import new_log
+from kvbench.store.log.log_records import new_log
 from kvbench.store.server.folder import Folder, write_at, written_aside
 from kvbench.store.server.identity import make_identity
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from kvbench.compare import benchmarks
 from kvbench.compare.comparison import Side
 from kvbench.config.workload import ConfigError
-from kvbench.gate import verdict, words
+from kvbench.gate import verdict, verdict_text
 from kvbench.gate.result import STORED, GateResult
 from kvbench.gate.thresholds import Threshold, parse_share
 from kvbench.gate.verdict import Verdict
@@ -31,8 +31,8 @@ def judge_benchmarks(baseline: str, candidate: str, fail: Sequence[str], place: 
     ended_by = remedy = ""
     if decided == Verdict.INCONCLUSIVE:
         in_turn = benchmarks.were_made_in_turn(*files)
-        ended_by = words.there_are(len(files[0])) if in_turn else NOT_IN_TURN
-        remedy = words.remedy(findings, STORED) if in_turn and len(files[0]) >= verdict.LOOKS[0] else IN_TURN
+        ended_by = verdict_text.there_are(len(files[0])) if in_turn else NOT_IN_TURN
+        remedy = verdict_text.remedy(findings, STORED) if in_turn and len(files[0]) >= verdict.LOOKS[0] else IN_TURN
     return GateResult(
         verdict=decided,
         findings=tuple(findings),

@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 from kvbench.compare.comparison import printable
 from kvbench.compare.numbers import MISSING
-from kvbench.gate import words
+from kvbench.gate import verdict_text
 from kvbench.gate.result import GateResult
 from kvbench.gate.verdict import Finding, Verdict
 
@@ -24,8 +24,8 @@ def headline(result: GateResult) -> str:
 
 def lines(result: GateResult) -> list[str]:
     """All of it, for a terminal."""
-    took = "" if result.elapsed_s is None else f" in {words.time_of(result.elapsed_s)}"
-    found = [headline(result), *(f"  {words.sentence(finding)}" for finding in result.findings)]
+    took = "" if result.elapsed_s is None else f" in {verdict_text.time_of(result.elapsed_s)}"
+    found = [headline(result), *(f"  {verdict_text.sentence(finding)}" for finding in result.findings)]
     found.append(f"  {result.pairs} pair{'' if result.pairs == 1 else 's'} ({result.method}){took}")
     if result.disturbed:
         pairs = ", ".join(map(str, result.disturbed))
@@ -80,8 +80,13 @@ def markdown(result: GateResult) -> str:
     """A summary for a pull request or a job's page. Names stay text, whatever is in them."""
     rows = []
     for finding in result.findings:
-        ruled_out = MISSING if finding.loss_most is None else words.percent(max(0.0, finding.loss_most))
-        cells = f"{MARKS[finding.verdict]} {finding.verdict}", finding.threshold.text, words.loss(finding), ruled_out
+        ruled_out = MISSING if finding.loss_most is None else verdict_text.percent(max(0.0, finding.loss_most))
+        cells = (
+            f"{MARKS[finding.verdict]} {finding.verdict}",
+            finding.threshold.text,
+            verdict_text.loss(finding),
+            ruled_out,
+        )
         rows.append(f"| {' | '.join(map(markdown_text, cells))} |")
     notes = [markdown_text(line.strip()) for line in lines(result)[1 + len(result.findings) :]]
     return "\n".join(
@@ -125,7 +130,7 @@ def junit(result: GateResult) -> str:
         )
         if finding.verdict != Verdict.PASSED:
             kind = "failure" if finding.verdict == Verdict.REGRESSED else "skipped"
-            said = ElementTree.SubElement(case, kind, {"message": _legal(words.sentence(finding))})
+            said = ElementTree.SubElement(case, kind, {"message": _legal(verdict_text.sentence(finding))})
             # GitLab shows the text and not the message.
             said.text = _legal("\n".join(lines(result)))
     ElementTree.indent(suites)

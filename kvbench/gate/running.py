@@ -8,7 +8,7 @@ from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.summary import write_result
 from kvbench.compare.comparison import Side, name_of
 from kvbench.compare.folders import StoredRun, read_runs, side_of
-from kvbench.gate import verdict, words
+from kvbench.gate import verdict, verdict_text
 from kvbench.gate.pairs import PairMaker, Quiet
 from kvbench.gate.result import ALTERNATING, WHOLE_RUNS, GateResult
 from kvbench.gate.thresholds import Threshold
@@ -91,7 +91,7 @@ class _Gate:
         if self.pairs >= self.request.pairs_max:
             return f"{self.pairs} pairs were made (--max-pairs)"
         if self.pairs and self.elapsed_s * (self.pairs + 1) / self.pairs > self.request.budget_s:
-            return f"another pair would exceed {words.time_of(self.request.budget_s)} (--budget)"
+            return f"another pair would exceed {verdict_text.time_of(self.request.budget_s)} (--budget)"
         return ""
 
     def _make_pair(self) -> None:
@@ -103,10 +103,10 @@ class _Gate:
             own.extend(read_runs(self.request.run.out / f"r{self.pairs:02d}-{target.label}"))
         baseline, candidate = self._sides()
         self.findings = verdict.replay(self.request.thresholds, baseline, candidate, self.phase, in_looks=True)
-        shown = "; ".join(f"{finding.threshold.metric.name} {words.loss(finding)}" for finding in self.findings)
-        self.display.say(f"pair {self.pairs}, {words.time_of(self.elapsed_s)}: {shown}")
+        shown = "; ".join(f"{finding.threshold.metric.name} {verdict_text.loss(finding)}" for finding in self.findings)
+        self.display.say(f"pair {self.pairs}, {verdict_text.time_of(self.elapsed_s)}: {shown}")
         if self.pairs == LOOKS[0] and verdict.overall(self.findings) == Verdict.INCONCLUSIVE:
-            for line in words.outlook(self.findings, self.elapsed_s / self.pairs):
+            for line in verdict_text.outlook(self.findings, self.elapsed_s / self.pairs):
                 self.display.say(line)
 
     def _sides(self) -> tuple[Side, Side]:
@@ -130,6 +130,6 @@ class _Gate:
             pairs=self.pairs,
             disturbed=tuple(verdict.disturbed(baseline, candidate, self.phase)),
             ended_by=ended_by,
-            remedy=words.remedy(self.findings, method) if ended_by else "",
+            remedy=verdict_text.remedy(self.findings, method) if ended_by else "",
             elapsed_s=self.elapsed_s,
         )

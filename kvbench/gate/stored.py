@@ -9,7 +9,7 @@ from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.reader import artifact_folders
 from kvbench.compare.comparison import name_of
 from kvbench.compare.folders import StoredRun, check_alike, read_runs, side_of
-from kvbench.gate import verdict, words
+from kvbench.gate import verdict, verdict_text
 from kvbench.gate.result import STORED, GateResult
 from kvbench.gate.thresholds import Threshold
 from kvbench.gate.verdict import Verdict
@@ -54,7 +54,7 @@ def judge_stored(baseline: str, candidate: str, thresholds: Sequence[Threshold])
         )
         remedy = "make both with one command: kvbench gate, or kvbench run --repeat 12 with both targets"
     elif decided == Verdict.INCONCLUSIVE:
-        ended_by, remedy = words.there_are(pairs), words.remedy(findings, STORED)
+        ended_by, remedy = verdict_text.there_are(pairs), verdict_text.remedy(findings, STORED)
     workload = sides[0][0].manifest.get("workload")
     failed = _left_out((baseline, candidate), everything)
     return GateResult(

@@ -4,7 +4,7 @@ import difflib
 import re
 from dataclasses import dataclass
 
-from kvbench.compare.faults import GOODPUT, RECOVERY, UNAVAILABLE
+from kvbench.compare.fault_costs import GOODPUT, RECOVERY, UNAVAILABLE
 from kvbench.compare.metrics import DECISION, ERRORS, METRICS, POD_CPU, REQUESTS, STALL, Metric
 from kvbench.config.workload import ConfigError
 

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.grpc_server import idle, sockets
-from kvbench.grpc_server.records import (
+from kvbench.grpc_server.grpc_records import (
     CALL_BITS,
     DURATION_BOUNDS_NS,
     DURATIONS,

@@ -6,7 +6,7 @@ The list goes through ``next`` and ``before`` of the connections: a gRPC connect
 import socket
 from typing import Any
 
-from kvbench.grpc_server.records import OPEN
+from kvbench.grpc_server.grpc_records import OPEN
 from kvbench.jit import kernel
 from kvbench.rt import libc
 

@@ -8,7 +8,7 @@ behind ``room`` and sent by ``send_some``. Nothing here knows a protocol.
 from typing import Any
 
 from kvbench.grpc_server import idle
-from kvbench.grpc_server.records import (
+from kvbench.grpc_server.grpc_records import (
     ENDING,
     FREE,
     GONE,

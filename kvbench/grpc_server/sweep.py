@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kvbench.grpc_server.records import ENDING, FREE, GRPC, STALLED, UNKNOWN, UNSENT
+from kvbench.grpc_server.grpc_records import ENDING, FREE, GRPC, STALLED, UNKNOWN, UNSENT
 from kvbench.jit import kernel
 from kvbench.rt import libc
 from kvbench.rt.buffer import load_le64

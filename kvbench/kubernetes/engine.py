@@ -31,8 +31,8 @@ from kvbench.kubernetes.throughput import scheduling_throughput
 from kvbench.kubernetes.watching import BoundPods, pending_pods
 from kvbench.load.duration import durations
 from kvbench.load.interface import EngineError, Progress
+from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase, Plan
-from kvbench.load.records import END_REASONS
 from kvbench.ops.results import PhaseResult, ThreadUse
 from kvbench.sched.use import extent, quartiles
 from kvbench.stats.outages import SEEN, Seen

@@ -23,8 +23,8 @@ import numpy.typing as npt
 
 from kvbench.jit import kernel
 from kvbench.load import random_streams
+from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase
-from kvbench.load.records import NEVER_NS
 from kvbench.rt import rng
 
 

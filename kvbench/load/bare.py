@@ -6,9 +6,9 @@ It is the yardstick of ``kvbench calibrate``: what the kernel's socket calls alo
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.load.records import SHARED_COMPLETED, SHARED_STOP
+from kvbench.load.load_records import SHARED_COMPLETED, SHARED_STOP
 from kvbench.net import table
-from kvbench.net.records import CONNECTING, OPEN
+from kvbench.net.net_records import CONNECTING, OPEN
 from kvbench.rt import atomics, clock
 
 

@@ -1,7 +1,7 @@
 """How long a phase lasted, and how long there was load in it: the same for both engines."""
 
+from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase
-from kvbench.load.records import END_REASONS
 
 
 def durations(

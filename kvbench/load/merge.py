@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.load.records import END_REASONS
+from kvbench.load.load_records import END_REASONS
 from kvbench.ops.results import COUNTS, SUMMED, PhaseResult
 from kvbench.stats import histograms
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from kvbench.compare import numbers, words
+from kvbench.compare import numbers, ratio_text
 from kvbench.compare.pairs import Ratio
 from kvbench.report.axes import LOG, Axis
 from kvbench.report.drawing import (
@@ -150,4 +150,8 @@ def _said(row: Row, is_wide: bool) -> str:
     """The ratio in figures."""
     if row.ratio is None:
         return row.why_not if is_wide else numbers.MISSING
-    return words.with_interval(row.ratio) if is_wide else words.times(row.ratio.estimate) + words.interval(row.ratio)
+    return (
+        ratio_text.with_interval(row.ratio)
+        if is_wide
+        else ratio_text.times(row.ratio.estimate) + ratio_text.interval(row.ratio)
+    )

@@ -4,8 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from kvbench.artifact.schema import VERSION
-from kvbench.compare import faults as outages
-from kvbench.compare import words
+from kvbench.compare import fault_costs, ratio_text
 from kvbench.compare.answer import Answer, answer
 from kvbench.compare.folders import StoredRun
 from kvbench.compare.warnings import warnings_of, where
@@ -81,7 +80,7 @@ def sections_of(view: ReportView, called: str = "") -> list[Section]:
 
 def _told(view: ReportView) -> list[Block]:
     """What each fault cost in a sentence, and how the clients behaved, which decides half of it."""
-    said, rules = outages.sentences(view.comparison), outages.rules(view.comparison)
+    said, rules = fault_costs.sentences(view.comparison), fault_costs.rules(view.comparison)
     return [Points(tuple((sentence, "") for sentence in said)), *map(Paragraph, rules)] if said else []
 
 
@@ -113,7 +112,7 @@ def _compared(view: ReportView, pictures: Sequence[Picture]) -> Section | None:
     table = tables.side_by_side(view)
     if table is None:
         return None
-    said = [*words.sentences(view.comparison), *words.knees(view.comparison)]
+    said = [*ratio_text.sentences(view.comparison), *ratio_text.knees(view.comparison)]
     points = [Points(tuple((sentence, "") for sentence in said))]
     title = "Side by side" if len(view.targets) > 1 else "Over the repeats"
     in_words = len(view.phase_names) > 1 and 0 < len(said) <= SENTENCES_MAX

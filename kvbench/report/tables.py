@@ -3,8 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from kvbench.compare import faults as outages
-from kvbench.compare import metrics, numbers, words
+from kvbench.compare import fault_costs, metrics, numbers, ratio_text
 from kvbench.compare.answer import Subject, subject_of
 from kvbench.compare.pairs import Ratio
 from kvbench.compare.warnings import masked, merged
@@ -47,14 +46,14 @@ def side_by_side(view: ReportView) -> Table | None:
                 lines.append(f"{metric.shown(figure.least)} to {metric.shown(figure.most)}")
             if side is not comparison.sides[0]:
                 compared = comparison.compared(side, subject.phase, subject.operation, metric)
-                lines.append(words.with_interval(compared.ratio) if compared.ratio else compared.why_not)
+                lines.append(ratio_text.with_interval(compared.ratio) if compared.ratio else compared.why_not)
             cells.append(Cell(tuple(lines), key=figure.median))
         rows.append(tuple(cells))
     where = f" in phase {subject.phase}" if len(view.phase_names) > 1 else ""
     note = f"Of {subject.operation}{where}: medians of the runs" + (", their range" if view.repeats > 1 else "")
     if len(view.targets) > 1:
         known = next((each for each in _ratios(view, subject) if each), None)
-        note += f", and ratios to {view.targets[0].label}" + (f" ({words.how_sure(known)})" if known else "")
+        note += f", and ratios to {view.targets[0].label}" + (f" ({ratio_text.how_sure(known)})" if known else "")
     columns = [_column(metric, subject.operation) for metric in FIGURES]
     return Table((Column("target", is_text=True), *columns), tuple(rows), f"{note}.")
 
@@ -198,7 +197,7 @@ def faults_of(view: ReportView) -> Table | None:
     for target in view.targets:
         for run in target.runs:
             for phase in run.phases:
-                for fault in outages.worst_of_each(phase.entry.get("faults", ())):
+                for fault in fault_costs.worst_of_each(phase.entry.get("faults", ())):
                     for operation, cost in fault["operations"].items():
                         about = (
                             Cell((target.label,), target.place),

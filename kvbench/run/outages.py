@@ -7,7 +7,7 @@ from rich import box
 from rich.table import Table
 from rich.text import Text
 
-from kvbench.compare import faults, numbers
+from kvbench.compare import fault_costs, numbers
 from kvbench.compare.comparison import Comparison
 
 COLUMNS = ("without success", "rate back after", "in time", "failed", "perhaps done", "its clients", "others")
@@ -17,7 +17,7 @@ COLUMNS = ("without success", "rate back after", "in time", "failed", "perhaps d
 def tables(comparison: Comparison) -> Iterator[Table]:
     """A table for each phase with faults or marks; medians over the repeats."""
     for phase in comparison.phases:
-        rows = list(faults.met(comparison, phase))
+        rows = list(fault_costs.met(comparison, phase))
         if not rows:
             continue
         table = Table(
@@ -33,7 +33,7 @@ def tables(comparison: Comparison) -> Iterator[Table]:
         yield table
 
 
-def cells(each: faults.Met) -> Iterator[str]:
+def cells(each: fault_costs.Met) -> Iterator[str]:
     """One row's figures."""
     for key in ("unavailable_s", "recovery_s"):
         yield _time(each.known(key))

@@ -8,7 +8,7 @@ from typing import Any
 from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.writer import Writer
-from kvbench.faults.during import During
+from kvbench.faults.injector import During
 from kvbench.load.interface import LoadEngine, Progress
 from kvbench.load.plan import Phase
 from kvbench.measure.sampler import Sampler

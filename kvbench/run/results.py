@@ -8,10 +8,10 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from kvbench.compare import faults, metrics, words
+from kvbench.compare import fault_costs, metrics, ratio_text
 from kvbench.compare.comparison import Comparison, Figure, Side, of_summary
 from kvbench.compare.warnings import warnings_of, where
-from kvbench.kubernetes import words as kubernetes_words
+from kvbench.kubernetes import phase_text
 from kvbench.run import outages, scheduling
 from kvbench.run.display import milliseconds
 
@@ -136,8 +136,8 @@ def show(summary: Mapping[str, Any], console: Console) -> None:
     for table in (*scheduling.tables(comparison), *outages.tables(comparison)):
         console.print(table)
     said = (
-        checks, scheduling.lines, kubernetes_words.lines, limits, words.sentences, words.knees, faults.rules,
-        faults.sentences,
+        checks, scheduling.lines, phase_text.lines, limits, ratio_text.sentences, ratio_text.knees, fault_costs.rules,
+        fault_costs.sentences,
     )  # fmt: skip
     for line in (line for lines in said for line in lines(comparison)):
         console.print(line, highlight=False, markup=False, soft_wrap=True)

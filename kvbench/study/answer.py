@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from kvbench.compare import numbers, words
+from kvbench.compare import numbers, ratio_text
 from kvbench.compare.answer import of_curves
 from kvbench.compare.metrics import Metric
 from kvbench.compare.pairs import LEVEL, Ratio
@@ -68,12 +68,12 @@ def _ratios(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]],
 def _each_place(places: Sequence[tuple[str, Ratio]]) -> str:
     """The differences that are sure, then the places without one."""
     sure = [
-        f"{words.times(ratio.estimate)} times{_before(place)}{words.interval(ratio)}"
+        f"{ratio_text.times(ratio.estimate)} times{_before(place)}{ratio_text.interval(ratio)}"
         for place, ratio in places
         if ratio.interval is not None and ratio.interval.shows_difference
     ]
     unsure = [
-        f"{_before(place)}{words.interval(ratio)[:-1]} times)"
+        f"{_before(place)}{ratio_text.interval(ratio)[:-1]} times)"
         for place, ratio in places
         if ratio.interval is not None and not ratio.interval.shows_difference
     ]
@@ -135,4 +135,4 @@ def ratio_shown(reading: Reading) -> str:
     ratio = reading.compared.ratio
     if ratio is None:
         return f"({reading.compared.why_not})" if reading.compared.why_not else ""
-    return words.with_interval(ratio)
+    return ratio_text.with_interval(ratio)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from kvbench.artifact.errors import ArtifactError
-from kvbench.compare import words
+from kvbench.compare import ratio_text
 from kvbench.compare.comparison import Compared, Comparison, Figure, Side
 from kvbench.compare.folders import StoredRun, check_alike, read_runs, side_of
 from kvbench.compare.metrics import Metric
@@ -78,7 +78,7 @@ class Findings:
     @property
     def knees(self) -> list[str]:
         """Where response time turns up, of workloads that are a load curve."""
-        return words.knees(self.everything)
+        return ratio_text.knees(self.everything)
 
 
 def side_name(plan: StudyPlan, cell: Cell, compare: str) -> str:

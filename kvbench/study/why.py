@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kvbench.compare import numbers, words
+from kvbench.compare import numbers, ratio_text
 from kvbench.compare.metrics import DECISION, THROUGHPUT
 from kvbench.stats.verdict import GENERATOR_BOUND, PACED, POD, SCHEDULER_BOUND, SERVER_BOUND
 from kvbench.study.findings import Findings, Group, Reading
@@ -56,9 +56,9 @@ def _explained(place: str, first: Reading, rate: Reading, slow: Reading, quick: 
     saved_ns = slow.figure.median - quick.figure.median
     if not 0 < saved_ns < pod_ns:
         return ""
-    times = words.times(pod_ns / (pod_ns - saved_ns))
+    times = ratio_text.times(pod_ns / (pod_ns - saved_ns))
     return (
         f"{place[:1].upper()}{place[1:]} a pod took {numbers.duration(pod_ns)} with {first.side.name}. {rate.side.name}"
         f" decides {numbers.duration(saved_ns)} sooner, which alone makes that up to {times} times as fast;"
-        f" measured: {words.with_interval(ratio, 'times')}."
+        f" measured: {ratio_text.with_interval(ratio, 'times')}."
     )

@@ -4,7 +4,7 @@ from typing import Any
 
 import numpy as np
 
-from kvbench.artifact.faults import faults_of
+from kvbench.artifact.fault_summary import faults_of
 from kvbench.artifact.timeline import Timeline
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.results import HISTOGRAM_COUNT, PhaseResult

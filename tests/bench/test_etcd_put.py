@@ -11,7 +11,7 @@ from kvbench.grpc_server import sockets
 from kvbench.jit import JIT_ENABLED, kernel
 from kvbench.net import table
 from kvbench.ops.kinds import Kind
-from kvbench.ops.records import OUTCOME
+from kvbench.ops.request_records import OUTCOME
 from kvbench.rt.buffer import copy
 from kvbench.rt.clock import read
 from kvbench.wire import grpc_pool

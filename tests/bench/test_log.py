@@ -7,7 +7,7 @@ import numpy as np
 from kvbench.jit import JIT_ENABLED, kernel
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log import append, durability
-from kvbench.store.log.records import Log, new_log
+from kvbench.store.log.log_records import Log, new_log
 from kvbench.store.log.recovery import begin_recovery, recover_records, recover_segment
 from tests.naive import crc32c as naive
 

@@ -14,7 +14,7 @@ from kvbench.rt.buffer import copy, store_be64
 from kvbench.rt.clock import read as read_clock
 from kvbench.rt.rng import mix
 from kvbench.store.keyspace import apply, reads, watch, watch_events
-from kvbench.store.keyspace.records import Store, new_store, set_identity
+from kvbench.store.keyspace.keyspace_records import Store, new_store, set_identity
 from kvbench.wire import etcd_methods, etcd_requests
 from kvbench.wire.proto import messages
 

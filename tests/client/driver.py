@@ -11,9 +11,9 @@ from typing import Any
 import numpy as np
 
 from kvbench.net import table
-from kvbench.net.records import CONNECTING, OPEN
+from kvbench.net.net_records import CONNECTING, OPEN
 from kvbench.ops.kinds import Kind
-from kvbench.ops.records import OPERATION, OUTCOME
+from kvbench.ops.request_records import OPERATION, OUTCOME
 from kvbench.rt import libc
 
 PATIENCE_S = 120.0

@@ -6,9 +6,9 @@ import numpy as np
 
 from kvbench.client import etcd
 from kvbench.net import table
-from kvbench.net.records import OPEN
+from kvbench.net.net_records import OPEN
 from kvbench.ops.kinds import Kind
-from kvbench.ops.records import OUTCOME
+from kvbench.ops.request_records import OUTCOME
 from kvbench.wire.proto import messages
 from tests.client.driver import operation
 from tests.naive import hpack, http2

@@ -7,10 +7,10 @@ import pytest
 
 from kvbench.client import etcd
 from kvbench.net import table
-from kvbench.net.records import OPEN
+from kvbench.net.net_records import OPEN
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
-from kvbench.ops.records import OUTCOME
+from kvbench.ops.request_records import OUTCOME
 from kvbench.wire.http2_records import Http2Error
 from kvbench.wire.proto import messages
 from tests.client.driver import operation

@@ -7,9 +7,9 @@ import numpy as np
 from kvbench.client import zookeeper
 from kvbench.client.zookeeper_submit import ASSUMED, set_known
 from kvbench.net import table
-from kvbench.net.records import OPEN
+from kvbench.net.net_records import OPEN
 from kvbench.ops.kinds import Kind
-from kvbench.ops.records import OUTCOME
+from kvbench.ops.request_records import OUTCOME
 from kvbench.rt import bitmap
 from tests.client.driver import operation, operations
 from tests.naive import jute

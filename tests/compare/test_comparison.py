@@ -7,7 +7,7 @@ import pytest
 from rich.console import Console
 
 from kvbench.artifact.reader import read_result
-from kvbench.compare import metrics, words
+from kvbench.compare import metrics, ratio_text
 from kvbench.compare.comparison import Comparison, of_summary
 from kvbench.report import tables, views
 from kvbench.run import results as terminal
@@ -30,7 +30,7 @@ def test_a_repeat_whose_p99_is_no_fact_counts_in_no_ratio() -> None:
     assert ratio is not None and ratio.estimate == pytest.approx(2.0) and ratio.pairs == 2
     figure = found.figure(found.sides[1], "measure", "put", metrics.P99)
     assert figure is not None and (figure.runs, figure.is_doubtful) == (3, True)
-    assert "(3 pairs: too few to say how sure that is; p99: 2 pairs: too few" in words.sentences(found)[0]
+    assert "(3 pairs: too few to say how sure that is; p99: 2 pairs: too few" in ratio_text.sentences(found)[0]
 
 
 def test_memory_is_the_sum_of_all_members_and_unknown_when_one_is() -> None:
@@ -50,7 +50,7 @@ def test_of_two_zeros_there_is_no_ratio_and_nothing_to_explain() -> None:
     scheduling = {"conflicts": 0, "decision_ns": 1500.0}
     found = comparison_of(*(entry(name, 1, 100.0, scheduling=scheduling) for name in ("etcd", "raft")))
     conflicts = found.compared(found.sides[1], "measure", "put", metrics.CONFLICTS)
-    assert (conflicts.ratio, conflicts.why_not, words.cell(conflicts)) == (None, "", "–")  # noqa: RUF001
+    assert (conflicts.ratio, conflicts.why_not, ratio_text.cell(conflicts)) == (None, "", "–")  # noqa: RUF001
     ratio = found.compared(found.sides[1], "measure", "put", metrics.DECISION).ratio
     assert ratio is not None and ratio.estimate == 1.0 and metrics.DECISION.shown(1500.0) == "1.50"
 
@@ -67,7 +67,7 @@ def test_runs_that_were_not_made_in_pairs_have_a_ratio_without_an_interval() -> 
     found = comparison_of(*first, *(entry("raft", n, 150.0) for n in range(11, 18)))
     compared = found.compared(found.sides[1], "measure", "put", metrics.THROUGHPUT)
     assert compared.ratio is not None and (compared.ratio.estimate, compared.ratio.interval) == (1.5, None)
-    assert words.cell(compared) == "1.50 x (not in pairs)"
+    assert ratio_text.cell(compared) == "1.50 x (not in pairs)"
 
 
 def test_terminal_and_page_say_the_same(tmp_path: Path) -> None:

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from kvbench.compare import words
+from kvbench.compare import ratio_text
 from kvbench.compare.comparison import of_summary
 from kvbench.compare.curve import knee
 from tests.compare.entries import curve, entry
@@ -34,8 +34,10 @@ def test_a_curve_that_never_turns_up_has_none() -> None:
 
 
 def test_workloads_that_are_a_load_curve_get_a_sentence() -> None:
-    said = words.knees(of_summary({"runs": curve([1, 1, 1, 90])}))
+    said = ratio_text.knees(of_summary({"runs": curve([1, 1, 1, 90])}))
     assert said == ["etcd (1.2.3): response time turns up beyond 4,000 requests/s (rate-2)"]
-    assert words.knees(of_summary({"runs": curve([1, 1, 1, 1])})) == ["etcd (1.2.3): no knee up to 8,000 requests/s"]
-    assert words.knees(of_summary({"runs": curve([1, 1, 1, 90], loop="closed")})) == []
-    assert words.knees(of_summary({"runs": [entry("etcd", 1, 5.0)]})) == []
+    assert ratio_text.knees(of_summary({"runs": curve([1, 1, 1, 1])})) == [
+        "etcd (1.2.3): no knee up to 8,000 requests/s"
+    ]
+    assert ratio_text.knees(of_summary({"runs": curve([1, 1, 1, 90], loop="closed")})) == []
+    assert ratio_text.knees(of_summary({"runs": [entry("etcd", 1, 5.0)]})) == []

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.grpc_server import answers, intake, sockets
-from kvbench.grpc_server.records import Connections, EndError, new_connections
+from kvbench.grpc_server.grpc_records import Connections, EndError, new_connections
 from kvbench.net import table
 from kvbench.rt import libc
 from kvbench.wire import grpc

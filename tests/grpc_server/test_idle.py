@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.grpc_server import idle
-from kvbench.grpc_server.records import GONE
+from kvbench.grpc_server.grpc_records import GONE
 from kvbench.jit import JIT_ENABLED
 from tests.grpc_server.connections_driver import Server, request
 from tests.naive.http2 import HEADERS, frame

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.grpc_server import answers, sockets, sweep
-from kvbench.grpc_server.records import EndError
+from kvbench.grpc_server.grpc_records import EndError
 from kvbench.jit import JIT_ENABLED
 from kvbench.rt import libc
 from kvbench.wire.proto import methods

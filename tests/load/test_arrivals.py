@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from scipy import stats
 
 from kvbench.load import arrivals
+from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase
-from kvbench.load.records import NEVER_NS
 from tests.naive import arrivals as naive
 
 START_NS = 5_000_000_000_000

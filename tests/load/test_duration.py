@@ -3,8 +3,8 @@
 import pytest
 
 from kvbench.load.duration import durations
+from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase
-from kvbench.load.records import END_REASONS
 
 S = 1_000_000_000
 START = 100 * S

@@ -5,7 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.load import send_queues
-from kvbench.load.records import LINE, REQUEST
+from kvbench.load.load_records import LINE, REQUEST
 from tests.naive.lines import Lines
 
 CONNECTIONS, SLOTS = 3, 12

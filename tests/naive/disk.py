@@ -2,7 +2,7 @@
 
 import errno
 
-from kvbench.store.member.records import DiskKind, File
+from kvbench.store.member.member_records import DiskKind, File
 
 Name = tuple[int, int]
 """Kind of file, number."""

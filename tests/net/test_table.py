@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.net import table
-from kvbench.net.records import CLOSED, CONNECTING, OPEN, TIMER_TAG, Net, event_layout
+from kvbench.net.net_records import CLOSED, CONNECTING, OPEN, TIMER_TAG, Net, event_layout
 from kvbench.rt import libc
 from tests.naive.stream import Stream
 

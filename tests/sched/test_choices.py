@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.kubernetes.choices import examine
-from kvbench.kubernetes.judging import Answer, Beside, as_dict
+from kvbench.kubernetes.conformance import Answer, Beside, as_dict
 from kvbench.sched.columns import Options
 from kvbench.sched.objects import Node, Pod
 from kvbench.sched.placing import put_on, take_off

@@ -8,7 +8,7 @@ from typing import Any
 from kvbench.calibrate.null import network
 from kvbench.jit import kernel
 from kvbench.net import table
-from kvbench.net.records import OPEN
+from kvbench.net.net_records import OPEN
 
 
 @kernel

@@ -9,7 +9,7 @@ from typing import Any
 from kvbench.calibrate.null.etcd_answers import ANSWER_BYTES_MAX, INVALID_ARGUMENT, UNIMPLEMENTED, write_answer
 from kvbench.calibrate.null.etcd_records import NullEtcd, new_null_etcd
 from kvbench.grpc_server import answers, intake, refusals, sockets, sweep
-from kvbench.grpc_server.records import FREE, UNKNOWN
+from kvbench.grpc_server.grpc_records import FREE, UNKNOWN
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.rt import libc

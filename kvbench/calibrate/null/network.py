@@ -24,7 +24,7 @@ import numpy as np
 
 from kvbench.jit import kernel
 from kvbench.net import table
-from kvbench.net.records import CLOSED, OPEN, WATCHED
+from kvbench.net.net_records import CLOSED, OPEN, WATCHED
 from kvbench.rt import libc
 from kvbench.rt.atomics import load
 from kvbench.rt.clock import monotonic_ns

@@ -6,7 +6,7 @@ from typing import Any
 from kvbench.client import dispatch
 from kvbench.client.dispatch import ETCD
 from kvbench.control.api import etcd, zookeeper
-from kvbench.control.api.records import IDLE
+from kvbench.control.api.api_records import IDLE
 from kvbench.jit import entry, kernel
 from kvbench.ops.kinds import Kind
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from kvbench.client.etcd_receive import on_headers
 from kvbench.client.etcd_submit import RANGE, WATCH, start_call, start_data
-from kvbench.control.api.records import (
+from kvbench.control.api.api_records import (
     END_AT,
     IDLE,
     IN_ARENA,

@@ -10,7 +10,7 @@ from kvbench.client.zookeeper_queue import answered, finish, next_xid, push, wri
 from kvbench.client.zookeeper_receive import answer
 from kvbench.client.zookeeper_records import ATTACHED, AUTHENTICATING, CHILDREN, READ
 from kvbench.client.zookeeper_session import receive_greeting
-from kvbench.control.api.records import (
+from kvbench.control.api.api_records import (
     ANSWER_TOO_LARGE,
     END_AT,
     IDLE,

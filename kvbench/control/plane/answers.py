@@ -3,7 +3,7 @@
 from typing import Any
 
 from kvbench.control.plane import cache, creating, informer, kubelets, leaving, placing, requests
-from kvbench.control.plane.records import (
+from kvbench.control.plane.plane_records import (
     BIND,
     BINDING,
     CREATE,
@@ -20,7 +20,7 @@ from kvbench.control.plane.records import (
 from kvbench.control.plane.requests import ANY_REVISION, COMPARE_FAILED
 from kvbench.jit import kernel
 from kvbench.load import recorder
-from kvbench.load.records import END_FAILED
+from kvbench.load.load_records import END_FAILED
 from kvbench.ops.errors import ErrorCode
 
 RESOURCE_EXHAUSTED, CANCELLED = int(ErrorCode.RESOURCE_EXHAUSTED), int(ErrorCode.CANCELLED)

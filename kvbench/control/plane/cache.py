@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kvbench.control.plane.records import FREE, PENDING, UNFIT
+from kvbench.control.plane.plane_records import FREE, PENDING, UNFIT
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes

@@ -6,9 +6,9 @@ confirms that, or says that somebody else was faster.
 
 from typing import Any
 
-from kvbench.control.api.records import IN_ARENA, IN_READS
+from kvbench.control.api.api_records import IN_ARENA, IN_READS
 from kvbench.control.plane import cache, kubelets, nodes, objects, replacements
-from kvbench.control.plane.records import BINDING, BOUND, FAILED, FREE, PENDING, STALE, UNFIT
+from kvbench.control.plane.plane_records import BINDING, BOUND, FAILED, FREE, PENDING, STALE, UNFIT
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy
 from kvbench.rt.hash import hash_bytes

@@ -10,7 +10,7 @@ import numpy as np
 
 from kvbench.control.plane import cache, nodes, objects, replacements, requests
 from kvbench.control.plane.nodes import NODES
-from kvbench.control.plane.records import (
+from kvbench.control.plane.plane_records import (
     DRAINED,
     EMPTIED,
     EVENT,

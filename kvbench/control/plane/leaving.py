@@ -7,7 +7,7 @@ requests. What has to be written of a pod is put together anew from what its obj
 from typing import Any
 
 from kvbench.control.plane import cache, creating, kubelets, nodes, objects, requests
-from kvbench.control.plane.records import (
+from kvbench.control.plane.plane_records import (
     BOUND,
     DELETE,
     DONE,

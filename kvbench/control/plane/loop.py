@@ -7,10 +7,10 @@ then what creators, scheduler and kubelets make of it, then one system call for 
 from typing import Any
 
 from kvbench.control.api import calls
+from kvbench.control.api.api_records import WATCHING
 from kvbench.control.api.calls import CLOSE, LOST, OPENED, RECEIVE, TAKE, TICK
-from kvbench.control.api.records import WATCHING
 from kvbench.control.plane import answers, creating, informer, kubelets, leaving, nodes, placing, requests
-from kvbench.control.plane.records import (
+from kvbench.control.plane.plane_records import (
     COMMON_OVER,
     COMMON_UNFIT,
     DONE,
@@ -32,9 +32,9 @@ from kvbench.control.plane.records import (
 )
 from kvbench.jit import kernel
 from kvbench.load import recorder
-from kvbench.load.records import END_DURATION, END_STOPPED
+from kvbench.load.load_records import END_DURATION, END_STOPPED
 from kvbench.net import table
-from kvbench.net.records import CLOSED, CONNECTING, OPEN, TIMER_TAG
+from kvbench.net.net_records import CLOSED, CONNECTING, OPEN, TIMER_TAG
 from kvbench.rt import atomics, clock, libc
 
 TICK_NS = 100_000_000

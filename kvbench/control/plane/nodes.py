@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.control.plane import objects
-from kvbench.control.plane.records import DRAINED, EMPTIED, HERE, SILENT, UNSAID, WANTED
+from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, UNSAID, WANTED
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes

@@ -3,7 +3,7 @@
 from typing import Any
 
 from kvbench.control.plane import cache, informer, objects, requests
-from kvbench.control.plane.records import BIND, BINDING, EVICT, STALE, UNFIT
+from kvbench.control.plane.plane_records import BIND, BINDING, EVICT, STALE, UNFIT
 from kvbench.jit import kernel
 from kvbench.rt import clock
 from kvbench.sched import service

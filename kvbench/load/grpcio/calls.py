@@ -11,7 +11,7 @@ import grpc.aio
 
 from kvbench.ops.errors import OVERLOAD_TEXT, ErrorCode
 from kvbench.ops.kinds import Kind
-from kvbench.ops.records import OPERATION
+from kvbench.ops.request_records import OPERATION
 from kvbench.wire.proto import messages, methods
 from kvbench.wire.proto.methods import Method
 

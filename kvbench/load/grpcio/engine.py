@@ -31,8 +31,8 @@ from kvbench.load import merge
 from kvbench.load.duration import durations
 from kvbench.load.grpcio.worker import Finished
 from kvbench.load.interface import EngineError, Progress
+from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase, Plan
-from kvbench.load.records import END_REASONS
 from kvbench.load.shares import operation_names, unused_shares
 from kvbench.ops.kinds import KIND_NAMES, Kind
 from kvbench.ops.results import PhaseResult

@@ -11,8 +11,8 @@ from kvbench.load.grpcio.session import Session
 from kvbench.load.grpcio.share import Share
 from kvbench.load.grpcio.timer import Timer
 from kvbench.load.interface import EngineError
+from kvbench.load.load_records import END_COUNT, END_DURATION, END_STOPPED
 from kvbench.load.plan import Phase
-from kvbench.load.records import END_COUNT, END_DURATION, END_STOPPED
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
 

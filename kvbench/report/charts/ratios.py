@@ -1,6 +1,6 @@
 """How the targets compare: every figure's ratio to the first target, with its interval."""
 
-from kvbench.compare import metrics, words
+from kvbench.compare import metrics, ratio_text
 from kvbench.compare.answer import subject_of
 from kvbench.compare.curve import knee_of
 from kvbench.report.charts.elements import legend
@@ -31,7 +31,7 @@ def ratios(view: ReportView) -> Forest | None:
     if not groups:
         return None
     known = next(row.ratio for group in groups for row in group.rows if row.ratio)
-    sure = words.how_sure(known)
+    sure = ratio_text.how_sure(known)
     first = view.targets[0]
     return Forest(
         "ratios",

@@ -5,7 +5,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace.key_values import write_header
-from kvbench.store.keyspace.records import ALARMS_MAX, NO_ROOM, NONE
+from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM, NONE
 from kvbench.wire.protobuf import read_message, varint_field_bytes, write_length, write_varint_field
 
 BAD_REQUEST = int(StoreError.BAD_REQUEST)

@@ -9,8 +9,8 @@ from kvbench.store.keyspace import changes, requests, writes
 from kvbench.store.keyspace.alarms import CORRUPT, NOSPACE, alarm, has_alarm
 from kvbench.store.keyspace.compaction import compact
 from kvbench.store.keyspace.execution import execute
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE
 from kvbench.store.keyspace.leases import grant, revoke
-from kvbench.store.keyspace.records import NO_ROOM, NONE
 from kvbench.wire import etcd_methods
 
 IS_CORRUPT = int(StoreError.CORRUPT)

@@ -12,7 +12,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.bits import bit_length
 from kvbench.rt.buffer import load_le32, store_le32
-from kvbench.store.keyspace.records import CLASSES, SMALL_UNITS, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import CLASSES, SMALL_UNITS, UNIT_BYTES
 
 
 @kernel

@@ -5,8 +5,8 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
+from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, UNIT_BYTES, lease_bucket
 from kvbench.store.keyspace.layout import ATTACHMENT_BYTES, attachment_of, lease_of, set_attachment
-from kvbench.store.keyspace.records import NONE, OUT_OF_MEMORY, UNIT_BYTES, lease_bucket
 
 KEY, NEXT, BEFORE = 0, 4, 8
 """Offsets in an attachment."""

@@ -7,6 +7,7 @@ from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import history, key_hash, tree, watch_subjects
 from kvbench.store.keyspace.arena import allocate, allocate_far, join_when_due, release, room_bytes
 from kvbench.store.keyspace.attachments import attach, detach
+from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, UNIT_BYTES
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -25,7 +26,6 @@ from kvbench.store.keyspace.layout import (
     write_key_head,
     write_version_head,
 )
-from kvbench.store.keyspace.records import NONE, OUT_OF_MEMORY, UNIT_BYTES
 
 SPARE_BYTES = 1 << 14
 """More than a change takes beside its key and value: tree nodes on a whole path, a block of history, an attachment."""

@@ -12,6 +12,7 @@ from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import changes, history, watchers
 from kvbench.store.keyspace.arena import release
 from kvbench.store.keyspace.key_values import header_bytes, write_header
+from kvbench.store.keyspace.keyspace_records import NO_ROOM
 from kvbench.store.keyspace.layout import (
     cut_previous,
     is_tombstone,
@@ -21,7 +22,6 @@ from kvbench.store.keyspace.layout import (
     previous_of,
     record_bytes,
 )
-from kvbench.store.keyspace.records import NO_ROOM
 from kvbench.store.keyspace.requests import COMPACT_NUMBERS
 from kvbench.wire.protobuf import read_message
 

@@ -11,8 +11,8 @@ from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare, copy
 from kvbench.store.keyspace import queries, writes
 from kvbench.store.keyspace.key_values import write_header
+from kvbench.store.keyspace.keyspace_records import HEADER_BYTES_MAX, NO_ROOM
 from kvbench.store.keyspace.layout import create_of, lease_of, mod_of, number_of, reference_at, value_at, value_bytes
-from kvbench.store.keyspace.records import HEADER_BYTES_MAX, NO_ROOM
 from kvbench.store.keyspace.transactions import OP_COMPARE, flatten
 from kvbench.wire.etcd_requests import (
     COMPARE_BYTES,

@@ -8,8 +8,8 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
+from kvbench.store.keyspace.keyspace_records import HISTORY_BLOCK_ENTRIES, OUT_OF_MEMORY, UNIT_BYTES
 from kvbench.store.keyspace.layout import mod_of, reference_at
-from kvbench.store.keyspace.records import HISTORY_BLOCK_ENTRIES, OUT_OF_MEMORY, UNIT_BYTES
 
 BLOCK_BYTES = HISTORY_BLOCK_ENTRIES * UNIT_BYTES
 BLOCK_BITS = 10

@@ -9,8 +9,8 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, prefetch, store_le32
 from kvbench.rt.hash import hash_bytes
+from kvbench.store.keyspace.keyspace_records import UNIT_BYTES
 from kvbench.store.keyspace.layout import is_key, key_at, key_bytes, reference_at
-from kvbench.store.keyspace.records import UNIT_BYTES
 
 NEXT = 4
 """Offset in a key's record of the next key of its bucket."""

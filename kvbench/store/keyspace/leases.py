@@ -8,8 +8,8 @@ from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import changes, sorting
 from kvbench.store.keyspace.attachments import attached_key, find_lease, next_attachment
 from kvbench.store.keyspace.key_values import header_bytes, write_header
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, OUT_OF_MEMORY, lease_bucket
 from kvbench.store.keyspace.layout import key_at, key_bytes, reference_at
-from kvbench.store.keyspace.records import NO_ROOM, NONE, OUT_OF_MEMORY, lease_bucket
 from kvbench.wire import etcd_methods
 from kvbench.wire.etcd_requests import LEASE_NUMBERS
 from kvbench.wire.protobuf import (

@@ -21,8 +21,8 @@ from kvbench.store.keyspace.key_values import (
     write_inner_header,
     write_key_value,
 )
+from kvbench.store.keyspace.keyspace_records import NO_ROOM
 from kvbench.store.keyspace.layout import FROM, ONE_KEY, UP_TO, create_of, mod_of, newest_of, reference_at
-from kvbench.store.keyspace.records import NO_ROOM
 from kvbench.wire.etcd_requests import RANGE_BYTES, RANGE_NUMBERS
 from kvbench.wire.protobuf import (
     ENDS,

@@ -9,7 +9,7 @@ from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare, equal
 from kvbench.rt.hash import hash_bytes
-from kvbench.store.keyspace.records import NONE
+from kvbench.store.keyspace.keyspace_records import NONE
 from kvbench.store.keyspace.transactions import OP_COMPARE, flatten
 from kvbench.wire import etcd_methods
 from kvbench.wire.etcd_requests import (

@@ -20,6 +20,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy, store_le64
 from kvbench.store.keyspace import history, tree
+from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -37,7 +38,6 @@ from kvbench.store.keyspace.layout import (
     value_at,
     value_bytes,
 )
-from kvbench.store.keyspace.records import ALARMS_MAX, NO_ROOM
 from kvbench.wire.protobuf import write_varint
 
 MAGIC = 0x31454746534B564B

@@ -8,6 +8,7 @@ from kvbench.store.keyspace import changes, key_hash, tree, watchers
 from kvbench.store.keyspace.alarms import raise_alarm
 from kvbench.store.keyspace.arena import allocate, allocate_far, release
 from kvbench.store.keyspace.attachments import find_lease
+from kvbench.store.keyspace.keyspace_records import DAMAGED, NONE, OUT_OF_MEMORY, RECORD_BYTES_MAX, reset
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -22,7 +23,6 @@ from kvbench.store.keyspace.layout import (
     write_version_head,
 )
 from kvbench.store.keyspace.leases import add_lease
-from kvbench.store.keyspace.records import DAMAGED, NONE, OUT_OF_MEMORY, RECORD_BYTES_MAX, reset
 from kvbench.store.keyspace.snapshot import (
     ALARM,
     BASE,

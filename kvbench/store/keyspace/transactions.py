@@ -8,7 +8,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
-from kvbench.store.keyspace.records import NONE, TXN_DEPTH_MAX
+from kvbench.store.keyspace.keyspace_records import NONE, TXN_DEPTH_MAX
 from kvbench.wire.etcd_requests import FAILURE, OP_RANGE, OP_TXN
 from kvbench.wire.protobuf import BYTES, next_field
 

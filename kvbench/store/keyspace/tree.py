@@ -13,8 +13,8 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy, load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
+from kvbench.store.keyspace.keyspace_records import LEAF_UNITS, OUT_OF_MEMORY, PATH_LEVELS, UNIT_BYTES
 from kvbench.store.keyspace.layout import compare_behind, key_at, key_bytes
-from kvbench.store.keyspace.records import LEAF_UNITS, OUT_OF_MEMORY, PATH_LEVELS, UNIT_BYTES
 
 LEAF_KEYS = 62
 INNER_CHILDREN = 63

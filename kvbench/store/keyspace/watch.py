@@ -8,7 +8,7 @@ from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare
 from kvbench.store.keyspace import watch_subjects, watchers
 from kvbench.store.keyspace.key_values import write_header
-from kvbench.store.keyspace.records import NO_ROOM, NONE, TABLE_FULL
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, TABLE_FULL
 from kvbench.wire.protobuf import BYTES, VARINT, next_field, read_varint, write_length, write_varint_field
 
 BAD_REQUEST = int(StoreError.BAD_REQUEST)

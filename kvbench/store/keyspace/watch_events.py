@@ -11,6 +11,7 @@ from kvbench.jit import kernel
 from kvbench.rt.buffer import compare, equal
 from kvbench.store.keyspace import history, key_hash, watch_ranges, watchers
 from kvbench.store.keyspace.key_values import key_value_bytes, write_header, write_key_value
+from kvbench.store.keyspace.keyspace_records import CHAIN_EVENTS, HEADER_BYTES_MAX, NO_ROOM, NONE, UNIT_BYTES
 from kvbench.store.keyspace.layout import (
     ONE_KEY,
     create_of,
@@ -22,7 +23,6 @@ from kvbench.store.keyspace.layout import (
     newest_of,
     previous_of,
 )
-from kvbench.store.keyspace.records import CHAIN_EVENTS, HEADER_BYTES_MAX, NO_ROOM, NONE, UNIT_BYTES
 from kvbench.store.keyspace.watch import ANY, CANCELED, COMPACT_REVISION, CONTROL_BYTES_MAX, WATCH_ID, write_progress
 from kvbench.wire.etcd_responses import EVENT_DELETE, EVENT_PUT, EVENTS
 from kvbench.wire.protobuf import (

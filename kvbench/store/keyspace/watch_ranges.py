@@ -9,8 +9,8 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import compare
 from kvbench.rt.rng import mix
+from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES
 from kvbench.store.keyspace.layout import FROM
-from kvbench.store.keyspace.records import NONE, UNIT_BYTES
 
 PRIORITY_SEED = 1
 

@@ -11,8 +11,8 @@ from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes
 from kvbench.store.keyspace import key_hash, watch_ranges
 from kvbench.store.keyspace.arena import allocate, release
+from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES
 from kvbench.store.keyspace.layout import FROM, ONE_KEY, UP_TO, key_at, key_bytes, mod_of, newest_of
-from kvbench.store.keyspace.records import NONE, UNIT_BYTES
 
 
 @kernel

@@ -10,7 +10,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.rng import mix
 from kvbench.store.keyspace import history, watch_subjects
-from kvbench.store.keyspace.records import NONE
+from kvbench.store.keyspace.keyspace_records import NONE
 
 ASLEEP, LATE, TAKEN = 0, 1, 2
 """States of a watcher."""

@@ -13,9 +13,9 @@ from kvbench.store.keyspace.key_values import (
     write_inner_header,
     write_key_value,
 )
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, OUT_OF_MEMORY
 from kvbench.store.keyspace.layout import is_deleted as key_is_deleted
 from kvbench.store.keyspace.layout import key_of, lease_of, newest_of, reference_at, value_at, value_bytes
-from kvbench.store.keyspace.records import NO_ROOM, NONE, OUT_OF_MEMORY
 from kvbench.wire.etcd_requests import DELETE_BYTES, DELETE_NUMBERS, PUT_BYTES, PUT_NUMBERS
 from kvbench.wire.protobuf import (
     ENDS,

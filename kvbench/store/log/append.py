@@ -5,8 +5,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.ops.entries import PREFIX_BYTES, write_prefix
 from kvbench.rt.buffer import copy, store_le32, store_le64
-from kvbench.store.log.record_format import record_size, seal, segment_seed
-from kvbench.store.log.records import (
+from kvbench.store.log.log_records import (
     ALIGNMENT,
     COMPACTED,
     FORMAT,
@@ -18,6 +17,7 @@ from kvbench.store.log.records import (
     SEGMENT_HEADER_BYTES,
     SEGMENT_START,
 )
+from kvbench.store.log.record_format import record_size, seal, segment_seed
 
 
 @kernel

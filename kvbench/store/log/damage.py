@@ -1,6 +1,6 @@
 """Damage: the exception for corrupt or missing data in a member's folder."""
 
-from kvbench.store.log.records import LogDamage
+from kvbench.store.log.log_records import LogDamage
 
 REASONS: dict[int, str] = {
     LogDamage.BLANK: "it is all zeros",

@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.log.append import open_segment
-from kvbench.store.log.records import COMPACTED, NO_ENTRY, NO_ROOM, SEGMENT_START
+from kvbench.store.log.log_records import COMPACTED, NO_ENTRY, NO_ROOM, SEGMENT_START
 
 
 @kernel

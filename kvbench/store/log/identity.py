@@ -7,7 +7,7 @@ import numpy as np
 
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.damage import Damage
-from kvbench.store.log.records import FORMAT, LogDamage
+from kvbench.store.log.log_records import FORMAT, LogDamage
 
 MAGIC = b"kvbench\n"
 MEMBERS_MAX = 5

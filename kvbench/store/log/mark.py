@@ -17,8 +17,8 @@ from kvbench.jit import kernel
 from kvbench.rt.buffer import fill, load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.damage import Damage
+from kvbench.store.log.log_records import BAD_HEADER, BLANK, FOREIGN, FORMAT, NEWER_FORMAT, SECTOR_BYTES, Log, LogDamage
 from kvbench.store.log.record_format import is_zero
-from kvbench.store.log.records import BAD_HEADER, BLANK, FOREIGN, FORMAT, NEWER_FORMAT, SECTOR_BYTES, Log, LogDamage
 
 MARK = np.dtype(
     [

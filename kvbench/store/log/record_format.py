@@ -5,7 +5,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import fill, load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
-from kvbench.store.log.records import (
+from kvbench.store.log.log_records import (
     ALIGNMENT,
     BAD_CONTENT,
     BAD_HEADER,

@@ -10,8 +10,7 @@ from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, load_le64
 from kvbench.store.log.append import mark_land, truncate
 from kvbench.store.log.durability import forget, restart
-from kvbench.store.log.record_format import read_record, segment_seed
-from kvbench.store.log.records import (
+from kvbench.store.log.log_records import (
     BAD_HEADER,
     BAD_INDEX,
     BAD_LENGTH,
@@ -24,6 +23,7 @@ from kvbench.store.log.records import (
     SEGMENT_HEADER_BYTES,
     WRONG_NUMBER,
 )
+from kvbench.store.log.record_format import read_record, segment_seed
 
 
 @kernel

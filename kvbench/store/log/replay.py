@@ -12,8 +12,8 @@ import numpy as np
 from kvbench.rt.buffer import load_le64
 from kvbench.store.log.append import begin
 from kvbench.store.log.damage import Damage
+from kvbench.store.log.log_records import BLANK, INCOMPLETE, NO_ROOM, RECORD_BYTES, SEGMENT_HEADER, Log, LogDamage
 from kvbench.store.log.record_format import is_zero, read_record
-from kvbench.store.log.records import BLANK, INCOMPLETE, NO_ROOM, RECORD_BYTES, SEGMENT_HEADER, Log, LogDamage
 from kvbench.store.log.recovery import begin_recovery, end_recovery, recover_records, recover_segment
 from kvbench.store.log.tail import claims_durable, judge
 

@@ -11,7 +11,7 @@ import numpy as np
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
-from kvbench.store.log.records import BAD_CONTENT, BAD_HEADER, FORMAT, NEWER_FORMAT
+from kvbench.store.log.log_records import BAD_CONTENT, BAD_HEADER, FORMAT, NEWER_FORMAT
 
 MAGIC = int.from_bytes(b"kvsnap1\n", "little")
 HEADER_BYTES = 56

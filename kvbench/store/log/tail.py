@@ -14,8 +14,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, load_le64
 from kvbench.rt.crc32c import POLYNOMIAL, crc32c
-from kvbench.store.log.record_format import first_sector, has_one_bit, is_zero, read_header, record_size, segment_seed
-from kvbench.store.log.records import (
+from kvbench.store.log.log_records import (
     ALIGNMENT,
     BAD_CONTENT,
     BAD_HEADER,
@@ -27,6 +26,7 @@ from kvbench.store.log.records import (
     STRAY_BITS,
     TORN,
 )
+from kvbench.store.log.record_format import first_sector, has_one_bit, is_zero, read_header, record_size, segment_seed
 
 
 @kernel

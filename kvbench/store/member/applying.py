@@ -8,17 +8,17 @@ from kvbench.store.keyspace import ahead
 from kvbench.store.keyspace.apply import apply
 from kvbench.store.keyspace.changes import is_short
 from kvbench.store.keyspace.compaction import is_behind
-from kvbench.store.keyspace.records import OUT_OF_MEMORY
+from kvbench.store.keyspace.keyspace_records import OUT_OF_MEMORY
 from kvbench.store.log import append as log_append
+from kvbench.store.log.log_records import NOT_IN_MEMORY, RECORD_BYTES
 from kvbench.store.log.record_format import payload_bytes, record_size
-from kvbench.store.log.records import NOT_IN_MEMORY, RECORD_BYTES
 from kvbench.store.member.codes import LOG_DAMAGED, STORE_FULL
 from kvbench.store.member.disk_commands import fail
 from kvbench.store.member.disk_reading import end_reading, next_entry
 from kvbench.store.member.leases import renew
+from kvbench.store.member.member_records import File
 from kvbench.store.member.pending import FREE, let_go, reply, return_lost, waiting
 from kvbench.store.member.reads import ANSWER_BYTES_MIN
-from kvbench.store.member.records import File
 from kvbench.store.raft import core
 
 SEGMENT_FILE = int(File.SEGMENT)

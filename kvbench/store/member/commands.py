@@ -7,10 +7,10 @@ from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import hash_kv
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.log_writes import acknowledged
+from kvbench.store.member.member_records import CommandKind, OwnStage
 from kvbench.store.member.pending import owed, reply
-from kvbench.store.member.records import CommandKind, OwnStage
 from kvbench.store.raft import core
-from kvbench.store.raft.records import LEADER, NONE
+from kvbench.store.raft.raft_records import LEADER, NONE
 
 TRANSFER, HASH_KV, SNAPSHOT, STOP = (int(kind) for kind in list(CommandKind)[:4])
 NO_OWN = int(OwnStage.IDLE)

@@ -3,7 +3,7 @@
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.member.records import Purpose
+from kvbench.store.member.member_records import Purpose
 
 NOTHING = int(Purpose.NOTHING)
 

@@ -9,11 +9,11 @@ from kvbench.jit import kernel
 from kvbench.store.log import append as log_append
 from kvbench.store.log import durability
 from kvbench.store.log import record_format as log_record
-from kvbench.store.log.records import INCOMPLETE, NOT_IN_MEMORY
+from kvbench.store.log.log_records import INCOMPLETE, NOT_IN_MEMORY
 from kvbench.store.member.codes import LOG_DAMAGED
 from kvbench.store.member.disk_commands import add_bytes, fail, issue
+from kvbench.store.member.member_records import MEMBERS_MAX, Buffer, DiskKind, File, Purpose, Queue, Reader
 from kvbench.store.member.outbox import room
-from kvbench.store.member.records import MEMBERS_MAX, Buffer, DiskKind, File, Purpose, Queue, Reader
 from kvbench.store.member.sending import MESSAGE_BYTES_MAX, begin_piece, end_piece, queued_at, run_last
 from kvbench.store.member.state import READ_AT
 from kvbench.store.raft import core

@@ -8,7 +8,7 @@ from kvbench.store.member.codes import DISK
 from kvbench.store.member.disk_commands import NOTHING, fail
 from kvbench.store.member.disk_reading import release
 from kvbench.store.member.log_writes import mark_written
-from kvbench.store.member.records import Purpose, Reader
+from kvbench.store.member.member_records import Purpose, Reader
 from kvbench.store.member.snapshot_receive import foreign_written
 from kvbench.store.member.snapshot_send import chunk_failed
 from kvbench.store.member.snapshot_write import own_written

@@ -6,11 +6,11 @@ from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import leases
 from kvbench.store.member.codes import BUSY
+from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import FREE, await_lease, give_up, let_go, reply, waiting
 from kvbench.store.member.reads import ANSWER_BYTES_MIN, NO_LEASE, enqueue
-from kvbench.store.member.records import NO_MEMBER
-from kvbench.store.raft.records import LEADER
+from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer
 from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_TIME_TO_LIVE
 from kvbench.wire.protobuf import VARINT, next_field

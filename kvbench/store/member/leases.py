@@ -10,7 +10,7 @@ from kvbench.jit import kernel
 from kvbench.ops.entries import LEASE_REVOKE
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.proposing import submit
-from kvbench.store.raft.records import LEADER
+from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire.protobuf import write_varint_field
 
 SECOND_NS = 1_000_000_000

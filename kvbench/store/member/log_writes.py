@@ -7,7 +7,7 @@ from kvbench.store.log import durability
 from kvbench.store.log import mark as log_mark
 from kvbench.store.log.mark import COPIES, MARK_BYTES
 from kvbench.store.member.disk_commands import add_bytes, issue
-from kvbench.store.member.records import Buffer, DiskKind, File, Purpose, Queue
+from kvbench.store.member.member_records import Buffer, DiskKind, File, Purpose, Queue
 
 WRITE, CREATE = int(DiskKind.WRITE), int(DiskKind.CREATE)
 SEGMENT_FILE, MARK_FILE = int(File.SEGMENT), int(File.MARK)

@@ -10,7 +10,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.member.codes import BUSY
-from kvbench.store.member.records import NO_MEMBER
+from kvbench.store.member.member_records import NO_MEMBER
 
 TIMEOUT, LEADER_FAILED = int(StoreError.TIMEOUT), int(StoreError.TIMEOUT_LEADER_FAILED)
 CONNECTION_LOST = int(StoreError.TIMEOUT_CONNECTION_LOST)

@@ -13,11 +13,11 @@ from kvbench.store.keyspace.changes import is_short, may_copy
 from kvbench.store.keyspace.requests import needs_space
 from kvbench.store.log import append as log_append
 from kvbench.store.member.codes import BUSY
+from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import NO_REQUEST
-from kvbench.store.member.records import NO_MEMBER
 from kvbench.store.raft import core
-from kvbench.store.raft.records import LEADER
+from kvbench.store.raft.raft_records import LEADER
 from kvbench.store.raft.terms import size_between
 from kvbench.wire import etcd_methods, peer
 from kvbench.wire.etcd_methods import Method

@@ -11,14 +11,14 @@ from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import leases, reads
-from kvbench.store.keyspace.records import NO_ROOM
+from kvbench.store.keyspace.keyspace_records import NO_ROOM
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.leases import SECOND_NS, is_due, renew, revoke, sort_by_deadline
+from kvbench.store.member.member_records import ASK, NO_MEMBER
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import FREE, await_lease, reply
-from kvbench.store.member.records import ASK, NO_MEMBER
 from kvbench.store.raft import core
-from kvbench.store.raft.records import LEADER
+from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer
 from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME_TO_LIVE
 from kvbench.wire.protobuf import write_varint_field

@@ -14,9 +14,8 @@ from kvbench.store.member.pending import FREE, give_up, waiting
 from kvbench.store.member.proposing import on_forward
 from kvbench.store.member.snapshot_receive import on_chunk, want_snapshot
 from kvbench.store.member.snapshot_send import on_wanted
-from kvbench.store.raft import core
-from kvbench.store.raft import records as raft_records
-from kvbench.store.raft.records import APPEND, ENTRIES, SNAPSHOT_WANTED
+from kvbench.store.raft import core, raft_records
+from kvbench.store.raft.raft_records import APPEND, ENTRIES, SNAPSHOT_WANTED
 from kvbench.wire import peer
 
 TOO_MANY_REQUESTS = int(StoreError.TOO_MANY_REQUESTS)

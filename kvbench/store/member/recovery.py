@@ -11,14 +11,14 @@ from typing import Any, Protocol
 from kvbench.jit import kernel
 from kvbench.rt import rng
 from kvbench.store.log.damage import Damage
+from kvbench.store.log.log_records import LogDamage
 from kvbench.store.log.mark import newest_mark
-from kvbench.store.log.records import LogDamage
 from kvbench.store.log.recovery import recover_record
 from kvbench.store.log.replay import Replayed, Segment, replay
 from kvbench.store.member.snapshot_load import begin_load
 from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core, setup, terms
-from kvbench.store.raft.records import TOO_MANY_TERMS
+from kvbench.store.raft.raft_records import TOO_MANY_TERMS
 
 
 @dataclass(frozen=True)

@@ -9,10 +9,10 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.log import append as log_append
-from kvbench.store.log.records import NOT_IN_MEMORY
+from kvbench.store.log.log_records import NOT_IN_MEMORY
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.raft import core
-from kvbench.store.raft.records import APPEND, LEADER, RUNS_IN_MESSAGE, SNAPSHOT
+from kvbench.store.raft.raft_records import APPEND, LEADER, RUNS_IN_MESSAGE, SNAPSHOT
 from kvbench.wire import peer as frames
 
 MESSAGE_BYTES_MAX = frames.HEADER_BYTES + 8 * (frames.MESSAGE_NUMBERS + 2 * RUNS_IN_MESSAGE)

@@ -11,10 +11,10 @@ from kvbench.store.member.codes import SNAPSHOT_DAMAGED
 from kvbench.store.member.disk_commands import fail
 from kvbench.store.member.disk_reading import LOAD, release
 from kvbench.store.member.leases import renew_all
-from kvbench.store.member.records import File
+from kvbench.store.member.member_records import File
 from kvbench.store.member.state import READ_AT
 from kvbench.store.raft import core
-from kvbench.store.raft.records import LEADER
+from kvbench.store.raft.raft_records import LEADER
 
 SNAPSHOT_FILE = int(File.SNAPSHOT)
 LEFT_AT, LEFT_BYTES_MAX = 128, 64

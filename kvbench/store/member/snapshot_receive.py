@@ -8,9 +8,19 @@ from kvbench.store.log import durability
 from kvbench.store.member.codes import LOG_DAMAGED
 from kvbench.store.member.disk_commands import add_bytes, fail, issue
 from kvbench.store.member.disk_reading import LOAD, abandon, release
+from kvbench.store.member.member_records import (
+    REMOVED,
+    RENAMED,
+    SYNCED,
+    Buffer,
+    DiskKind,
+    File,
+    Purpose,
+    Queue,
+    ReceiveStage,
+)
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import give_up_skipped
-from kvbench.store.member.records import REMOVED, RENAMED, SYNCED, Buffer, DiskKind, File, Purpose, Queue, ReceiveStage
 from kvbench.store.member.snapshot_load import DAMAGED, MORE, begin_file, begin_load, go_through
 from kvbench.store.member.snapshot_write import IDLE as NO_OWN
 from kvbench.store.member.snapshot_write import RETRY_NS, adopt, give_up_own

@@ -9,7 +9,7 @@ from kvbench.store.log import snapshot as log_snapshot
 from kvbench.store.log.snapshot import FRAME_BYTES
 from kvbench.store.member.disk_commands import add_bytes, issue
 from kvbench.store.member.log_writes import DELETED, DELETES_MAX
-from kvbench.store.member.records import REMOVED, RENAMED, Buffer, DiskKind, File, OwnStage, Purpose, Queue
+from kvbench.store.member.member_records import REMOVED, RENAMED, Buffer, DiskKind, File, OwnStage, Purpose, Queue
 from kvbench.store.member.snapshot_send import is_sending
 from kvbench.store.member.state import BY_SIZE, OFF, PIECE_MARGIN_BYTES
 from kvbench.store.raft import core

@@ -19,10 +19,10 @@ from kvbench.store.member.disk_results import complete
 from kvbench.store.member.lease_calls import send_questions
 from kvbench.store.member.leases import expire, renew_all
 from kvbench.store.member.log_writes import make_segment, write_log, write_mark
+from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.proposing import ACTIVATE, DEACTIVATE, NOSPACE, begin_term, is_full, raise_alarm
 from kvbench.store.member.reads import ask_again
 from kvbench.store.member.receiving import receive
-from kvbench.store.member.records import NO_MEMBER
 from kvbench.store.member.requests import admit
 from kvbench.store.member.sending import send_all
 from kvbench.store.member.snapshot_load import load_some
@@ -30,7 +30,7 @@ from kvbench.store.member.snapshot_receive import install, tick_receiving, verif
 from kvbench.store.member.snapshot_send import give_up_sending, send_chunk, tick_sending
 from kvbench.store.member.snapshot_write import drop_log, write_own
 from kvbench.store.raft import core
-from kvbench.store.raft.records import LEADER
+from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer as frames
 
 ALARM_REST_NS = 10_000_000_000

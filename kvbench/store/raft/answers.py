@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.raft.progress import note_match, probe
-from kvbench.store.raft.records import DONE, IGNORED, LEADER, NONE, PROBING, REPLICATING, SNAPSHOTTING
+from kvbench.store.raft.raft_records import DONE, IGNORED, LEADER, NONE, PROBING, REPLICATING, SNAPSHOTTING
 from kvbench.store.raft.terms import agreement
 
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import acknowledge_to_leader, emit
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     APPEND_ANSWER,
     DIVERGED,
     DONE,

@@ -42,8 +42,7 @@ from kvbench.store.raft.answers import (
 from kvbench.store.raft.appends import install, on_append, on_heartbeat, on_snapshot, refuse_snapshot
 from kvbench.store.raft.outbox import acknowledge_to_leader, emit
 from kvbench.store.raft.progress import note_match
-from kvbench.store.raft.reading import on_read_index, on_read_index_answer, read
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     APPEND,
     APPEND_ANSWER,
     BAD_INDEX,
@@ -71,6 +70,7 @@ from kvbench.store.raft.records import (
     VOTE,
     VOTE_ANSWER,
 )
+from kvbench.store.raft.reading import on_read_index, on_read_index_answer, read
 from kvbench.store.raft.roles import ask_for_votes, campaign, follow, stand
 from kvbench.store.raft.sending import send_due
 from kvbench.store.raft.terms import append_run, let_go, set_size, size_between, term_of

@@ -3,7 +3,7 @@
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.raft.records import NONE, PRE_VOTE, PRE_VOTE_ANSWER
+from kvbench.store.raft.raft_records import NONE, PRE_VOTE, PRE_VOTE_ANSWER
 
 
 @kernel

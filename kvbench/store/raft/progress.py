@@ -3,7 +3,7 @@
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.raft.records import BAD_MESSAGE, DONE, INFLIGHT_MAX, PROBING, REPLICATING, SNAPSHOTTING
+from kvbench.store.raft.raft_records import BAD_MESSAGE, DONE, INFLIGHT_MAX, PROBING, REPLICATING, SNAPSHOTTING
 from kvbench.store.raft.terms import size_between, term_of
 
 BLIND_MESSAGES = 16

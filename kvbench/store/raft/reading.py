@@ -8,7 +8,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import emit, has_room
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     DONE,
     IGNORED,
     LEADER,

@@ -6,7 +6,17 @@ from kvbench.jit import kernel
 from kvbench.rt import rng
 from kvbench.store.raft.outbox import emit
 from kvbench.store.raft.progress import probe
-from kvbench.store.raft.records import CANDIDATE, DONE, FOLLOWER, IGNORED, LEADER, NONE, PRE_CANDIDATE, PRE_VOTE, VOTE
+from kvbench.store.raft.raft_records import (
+    CANDIDATE,
+    DONE,
+    FOLLOWER,
+    IGNORED,
+    LEADER,
+    NONE,
+    PRE_CANDIDATE,
+    PRE_VOTE,
+    VOTE,
+)
 from kvbench.store.raft.terms import last_term
 
 

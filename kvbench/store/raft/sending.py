@@ -5,8 +5,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import emit, has_room
 from kvbench.store.raft.progress import add_inflight, enter, window_is_open
-from kvbench.store.raft.reading import serve_reads
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     APPEND,
     HEARTBEAT,
     LEADER,
@@ -18,6 +17,7 @@ from kvbench.store.raft.records import (
     SNAPSHOTTING,
     TIMEOUT_NOW,
 )
+from kvbench.store.raft.reading import serve_reads
 from kvbench.store.raft.terms import fit, run_end, run_of, size_between, term_of
 
 NOTHING = -1

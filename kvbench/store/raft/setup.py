@@ -7,7 +7,7 @@ import numpy as np
 
 from kvbench.jit import kernel
 from kvbench.rt import rng
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     BAD_INDEX,
     INFLIGHT_MAX,
     MEMBERS_MAX,

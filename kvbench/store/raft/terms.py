@@ -3,7 +3,7 @@
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.raft.records import COMPACTED, TOO_MANY_TERMS, UNAVAILABLE
+from kvbench.store.raft.raft_records import COMPACTED, TOO_MANY_TERMS, UNAVAILABLE
 
 
 @kernel

@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import emit
-from kvbench.store.raft.records import CANDIDATE, DONE, IGNORED, NONE, PRE_CANDIDATE, PRE_VOTE_ANSWER, VOTE_ANSWER
+from kvbench.store.raft.raft_records import CANDIDATE, DONE, IGNORED, NONE, PRE_CANDIDATE, PRE_VOTE_ANSWER, VOTE_ANSWER
 from kvbench.store.raft.roles import follow, lead, set_hard_state, stand
 from kvbench.store.raft.terms import last_term
 

@@ -7,7 +7,7 @@ from kvbench.rt import libc
 from kvbench.rt.buffer import load_le32
 from kvbench.store.keyspace import arena
 from kvbench.store.keyspace.changes import count_bytes
-from kvbench.store.keyspace.records import CLASSES, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import CLASSES, UNIT_BYTES
 
 PAGE_BYTES = 4096
 

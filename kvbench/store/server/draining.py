@@ -9,7 +9,7 @@ client is lost.
 from typing import Any
 
 from kvbench.grpc_server import answers, intake, sockets
-from kvbench.grpc_server.records import AWARE, DONE, GRPC, OPEN, TOLD, UNKNOWN
+from kvbench.grpc_server.grpc_records import AWARE, DONE, GRPC, OPEN, TOLD, UNKNOWN
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.ops.store_errors import StoreError

@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.rt.atomics import store
-from kvbench.store.server.records import Figure
+from kvbench.store.server.server_records import Figure
 
 _TERM, _LEADER, _ROLE, _COMMIT, _APPLIED = (int(Figure[n]) for n in ("TERM", "LEADER", "ROLE", "COMMIT", "APPLIED"))
 _LAST, _BASE, _DURABLE = (int(Figure[n]) for n in ("LAST_INDEX", "BASE_INDEX", "DURABLE_INDEX"))

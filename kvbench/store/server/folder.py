@@ -25,10 +25,10 @@ import numpy.typing as npt
 from kvbench.store.log import append, mark
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.identity import Identity, pack_identity, unpack_identity
-from kvbench.store.log.records import Log, LogDamage, new_log
+from kvbench.store.log.log_records import Log, LogDamage, new_log
 from kvbench.store.log.replay import Cut, Replayed, Segment
 from kvbench.store.log.snapshot import new_stream, read_frame, read_snapshot_header
-from kvbench.store.member.records import File
+from kvbench.store.member.member_records import File
 
 SNAPSHOT_FRAME_BYTES_MAX = 1 << 20
 """Longest frame of a snapshot that is believed."""

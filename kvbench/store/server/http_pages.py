@@ -8,7 +8,7 @@ from kvbench.ops.store_errors import TEXT as TEXTS
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.server.identity import API_VERSION, CLUSTER_VERSION
 from kvbench.store.server.metrics import Sources, render
-from kvbench.store.server.records import Figure
+from kvbench.store.server.server_records import Figure
 
 _REASONS = {200: "OK", 400: "Bad Request", 404: "Not Found", 405: "Method Not Allowed", 501: "Not Implemented",
             503: "Service Unavailable"}  # fmt: skip

@@ -9,7 +9,7 @@ from typing import Any
 from kvbench.grpc_server import answers, intake
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
-from kvbench.store.member.records import NO_MEMBER
+from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.server import watches
 
 NO_LEADER = int(StoreError.NO_LEADER)

@@ -8,17 +8,17 @@ or the next tick is due.
 from typing import Any
 
 from kvbench.grpc_server import answers, idle, intake, sockets, sweep
-from kvbench.grpc_server.records import ENDING, FREE, GONE, GRPC, HTTP1, NOT_HTTP, OPEN, PEER, UNKNOWN
+from kvbench.grpc_server.grpc_records import ENDING, FREE, GONE, GRPC, HTTP1, NOT_HTTP, OPEN, PEER, UNKNOWN
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.rt import atomics, libc
 from kvbench.rt.clock import monotonic_ns
 from kvbench.store.member import compiled_step
-from kvbench.store.member.records import CommandKind
+from kvbench.store.member.member_records import CommandKind
 from kvbench.store.server import draining, figures, http1, leaderless, peers, python_ring, requests, watches
 from kvbench.store.server.defragment import defragment
 from kvbench.store.server.disk import give_commands, take_results
-from kvbench.store.server.records import DISK_TAG, OUT_TAG, PYTHON_TAG, Figure
+from kvbench.store.server.server_records import DISK_TAG, OUT_TAG, PYTHON_TAG, Figure
 from kvbench.wire.grpc import CANCELLED
 from kvbench.wire.http2_records import NO_ERROR
 

@@ -8,13 +8,13 @@ import resource
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from kvbench.grpc_server.grpc_records import DURATION_BOUNDS_NS, DURATIONS, METHODS_COUNTED, STATUSES
 from kvbench.grpc_server.intake import NO_METHOD
-from kvbench.grpc_server.records import DURATION_BOUNDS_NS, DURATIONS, METHODS_COUNTED, STATUSES
 from kvbench.ops.errors import ErrorCode
 from kvbench.store.server.durations import Durations, Samples
 from kvbench.store.server.identity import API_VERSION, Identity
-from kvbench.store.server.records import Figure
 from kvbench.store.server.round_trips import RoundTrips
+from kvbench.store.server.server_records import Figure
 from kvbench.wire.etcd_methods import PATHS, Method
 
 NOSPACE = 1

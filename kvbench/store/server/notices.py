@@ -3,8 +3,8 @@
 import sys
 import time
 
-from kvbench.grpc_server.records import Connections
-from kvbench.store.server.records import CONNECTED, Figure, Server
+from kvbench.grpc_server.grpc_records import Connections
+from kvbench.store.server.server_records import CONNECTED, Figure, Server
 from kvbench.wire.peer import PeerError
 
 LOOK_S = 1.0

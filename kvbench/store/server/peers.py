@@ -3,14 +3,14 @@
 from typing import Any
 
 from kvbench.grpc_server import sockets
-from kvbench.grpc_server.records import GONE, PEER, RECV_BYTES
+from kvbench.grpc_server.grpc_records import GONE, PEER, RECV_BYTES
 from kvbench.jit import kernel
 from kvbench.net import table
-from kvbench.net.records import ADDRESS_BYTES
+from kvbench.net.net_records import ADDRESS_BYTES
 from kvbench.rt import libc
 from kvbench.rt.buffer import copy, load_le32, store_le32
 from kvbench.store.member.compiled_step import connected, deliver, disconnected
-from kvbench.store.server.records import CONNECTED, CONNECTING, IDLE, OUT_TAG
+from kvbench.store.server.server_records import CONNECTED, CONNECTING, IDLE, OUT_TAG
 from kvbench.wire import peer as frames
 
 BACKOFF_FIRST_NS = 20_000_000

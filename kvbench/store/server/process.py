@@ -20,12 +20,12 @@ from pathlib import Path
 from typing import Any
 
 from kvbench.admin.addresses import join_address
-from kvbench.grpc_server.records import Connections, new_connections
+from kvbench.grpc_server.grpc_records import Connections, new_connections
 from kvbench.jit import compile_for
 from kvbench.jit.ahead import STORE, compile_ahead
 from kvbench.store.log.identity import Identity as LogIdentity
 from kvbench.store.member.codes import MemberError
-from kvbench.store.member.records import Buffer, CommandKind, File
+from kvbench.store.member.member_records import Buffer, CommandKind, File
 from kvbench.store.member.recovery import recover
 from kvbench.store.member.state import MemberConfig, MemberState, new_member
 from kvbench.store.server.disk import Disk
@@ -41,8 +41,8 @@ from kvbench.store.server.notices import LOOK_S, Notices, say
 from kvbench.store.server.python_calls import PythonCalls
 from kvbench.store.server.python_channel import PythonChannel
 from kvbench.store.server.python_ring import PythonRing, close_python_ring, new_python_ring
-from kvbench.store.server.records import Figure, Server, new_server
 from kvbench.store.server.round_trips import RoundTrips
+from kvbench.store.server.server_records import Figure, Server, new_server
 from kvbench.store.server.settings import MemberSettings, from_json
 from kvbench.store.server.signals import Signals
 

@@ -8,14 +8,14 @@ from typing import BinaryIO
 
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.store_errors import GRPC_STATUS, TEXT, StoreError
-from kvbench.store.member.records import CommandKind
+from kvbench.store.member.member_records import CommandKind
 from kvbench.store.server import http_pages
 from kvbench.store.server.identity import API_VERSION, CLUSTER_VERSION
 from kvbench.store.server.metrics import NOSPACE, Sources
 from kvbench.store.server.protobuf_writer import content, number, numbers, signed, text
 from kvbench.store.server.python_channel import Asked, PythonChannel
 from kvbench.store.server.python_ring import ANSWER_SLOTS, Question
-from kvbench.store.server.records import Figure
+from kvbench.store.server.server_records import Figure
 from kvbench.wire.etcd_methods import Method
 
 SERVING, NOT_SERVING = 1, 2

@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 from kvbench.jit import compile_for
-from kvbench.store.member.records import CommandKind
+from kvbench.store.member.member_records import CommandKind
 from kvbench.store.server.identity import Identity, make_identity
 from kvbench.store.server.loop import run
 from kvbench.store.server.process import READY_POLL_S, Member, open_folder, open_listener

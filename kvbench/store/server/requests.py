@@ -9,11 +9,11 @@ from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import requests
 from kvbench.store.member import compiled_step, step
 from kvbench.store.member.codes import BUSY
-from kvbench.store.member.records import NO_MEMBER
-from kvbench.store.raft.records import LEADER
+from kvbench.store.member.member_records import NO_MEMBER
+from kvbench.store.raft.raft_records import LEADER
 from kvbench.store.server import figures, python_ring, watches
 from kvbench.store.server.python_ring import ANSWER_BYTES, ANSWER_NUMBERS, ANSWER_SLOTS, FILLED, FREE, LOST, Question
-from kvbench.store.server.records import BUSY_NUMBERS, Figure
+from kvbench.store.server.server_records import BUSY_NUMBERS, Figure
 from kvbench.wire import etcd_methods, grpc_pool
 from kvbench.wire.protobuf import message_field_bytes, write_length
 

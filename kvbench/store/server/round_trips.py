@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.store.server.durations import Durations
-from kvbench.store.server.records import CONNECTED
+from kvbench.store.server.server_records import CONNECTED
 
 EVERY_S = 5.0
 """Between two looks (etcd: 30 s)."""

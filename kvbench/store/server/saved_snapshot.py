@@ -18,11 +18,11 @@ import numpy as np
 
 from kvbench.jit import compile_for
 from kvbench.store.keyspace import hash_kv, snapshot, snapshot_load
-from kvbench.store.keyspace.records import NONE, OUT_OF_MEMORY, Store, new_store
+from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, Store, new_store
 from kvbench.store.log import append, durability
 from kvbench.store.log.damage import REASONS
 from kvbench.store.log.identity import Identity
-from kvbench.store.log.records import FORMAT, LogDamage, new_log
+from kvbench.store.log.log_records import FORMAT, LogDamage, new_log
 from kvbench.store.log.snapshot import FRAME_BYTES, begin_snapshot, end_snapshot, new_stream, seal_frame
 from kvbench.store.log.snapshot import MAGIC as FILE_MAGIC
 from kvbench.store.server.folder import LEFT_BYTES_MAX, Folder, is_free, read_stream, sync_path, write_at, written_aside

@@ -10,7 +10,7 @@ from kvbench.grpc_server import answers, refusals
 from kvbench.jit import kernel
 from kvbench.ops import store_errors
 from kvbench.store.keyspace import watch, watch_events, watchers
-from kvbench.store.keyspace.records import StoreCode
+from kvbench.store.keyspace.keyspace_records import StoreCode
 
 CONTROL_BYTES = 1024
 """Room for an answer to a request on a stream."""

@@ -3,15 +3,15 @@
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.sim import faults
+from kvbench.store.sim import nemesis
 from kvbench.store.sim.agenda import chance, draw, schedule
 from kvbench.store.sim.crashing import crash
-from kvbench.store.sim.records import LOADING, Happening, Met
+from kvbench.store.sim.sim_records import LOADING, Happening, Met
 
 RESTART, LOOK_AWAY, ROOM = int(Happening.RESTART), int(Happening.LOOK_AWAY), int(Happening.ROOM)
 STRIKE_INSTALL = int(Happening.STRIKE_INSTALL)
 KEPT_AWAY, LEADER_CHANGE = int(Met.KEPT_AWAY), int(Met.INSTALL_LEADER_CHANGE)
-MS, S = faults.MS, faults.S
+MS, S = nemesis.MS, nemesis.S
 LOOK_NS = 50 * MS
 AWAY_NS_MAX = 8 * S
 
@@ -20,14 +20,14 @@ AWAY_NS_MAX = 8 * S
 def send_away(world: Any, who: int) -> None:
     """Cut a member off, have it pause, or have it crash; the others can reach each other."""
     state, own = world.state[0], world.members[who]
-    faults.mend(state)
+    nemesis.mend(state)
     state["away"] = who
     state["away_way"] = draw(state, 3)
     state["away_ns"] = state["now_ns"]
     own["doomed"] = 0
-    if state["away_way"] == faults.CRASHED:
+    if state["away_way"] == nemesis.CRASHED:
         crash(world, who, -1)
-    elif state["away_way"] == faults.PAUSED:
+    elif state["away_way"] == nemesis.PAUSED:
         own["resumes_ns"] = int(state["now_ns"]) + 2 * LOOK_NS
     schedule(world, int(state["now_ns"]) + LOOK_NS, LOOK_AWAY, who, int(state["away_ns"]), 0)
 
@@ -40,9 +40,9 @@ def bring_back(world: Any) -> None:
     if who < 0:
         return
     state["away"] = -1
-    if state["away_way"] == faults.CRASHED and world.members[who]["up"] == 0:
+    if state["away_way"] == nemesis.CRASHED and world.members[who]["up"] == 0:
         schedule(world, int(state["now_ns"]) + draw(state, 50 * MS), RESTART, who, 0, 0)
-    elif state["away_way"] == faults.PAUSED:
+    elif state["away_way"] == nemesis.PAUSED:
         world.members[who]["resumes_ns"] = state["now_ns"]
 
 
@@ -58,7 +58,7 @@ def look(world: Any, since_ns: int) -> None:
         state["met"][KEPT_AWAY] += 1 if missed else 0
         bring_back(world)
         return
-    if state["away_way"] == faults.PAUSED:
+    if state["away_way"] == nemesis.PAUSED:
         world.members[who]["resumes_ns"] = now + 2 * LOOK_NS
     schedule(world, now + LOOK_NS, LOOK_AWAY, who, since_ns, 0)
 
@@ -97,7 +97,7 @@ def strike_install(world: Any, who: int) -> None:
     elif dice == 1:
         crash(world, int(state["leader"]), 300 * MS)
     elif dice == 2:
-        faults.isolate(state, int(state["leader"]))
+        nemesis.isolate(state, int(state["leader"]))
     else:
         world.members[who]["full"] = 1
         schedule(world, int(state["now_ns"]) + 200 * MS + draw(state, S), ROOM, who, 0, 0)

@@ -12,7 +12,7 @@ from kvbench.jit import kernel
 from kvbench.ops.history import ABSENT, CAS, DELETE, FAILED, NEVER, OK, READ, UNKNOWN, WRITE
 from kvbench.rt.buffer import fill, load_le64, store_le64
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.records import Failure, Met
+from kvbench.store.sim.sim_records import Failure, Met
 from kvbench.wire import etcd_methods, etcd_requests, etcd_responses
 from kvbench.wire.protobuf import COUNTS, ENDS, STARTS, read_message, write_length, write_varint_field
 

@@ -3,10 +3,10 @@
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.member.records import QUEUES
+from kvbench.store.member.member_records import QUEUES
 from kvbench.store.sim import disk
 from kvbench.store.sim.agenda import draw, schedule
-from kvbench.store.sim.records import SLOT_BYTES, SLOTS, Happening, Met
+from kvbench.store.sim.sim_records import SLOT_BYTES, SLOTS, Happening, Met
 
 RESTART, LINK = int(Happening.RESTART), int(Happening.LINK)
 CRASHED, LOST, FLIPPED = int(Met.CRASH), int(Met.UNSYNCED_LOSS), int(Met.BIT_FLIP)

@@ -10,7 +10,7 @@ from typing import Any
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy, fill
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.records import SECTOR_BYTES, SLOT_BYTES, SLOTS
+from kvbench.store.sim.sim_records import SECTOR_BYTES, SLOT_BYTES, SLOTS
 
 NO_FILE = -2
 """ENOENT"""

@@ -4,11 +4,11 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.member import compiled_step
-from kvbench.store.sim import away, clients, faults, network, watching
+from kvbench.store.sim import away, clients, nemesis, network, watching
 from kvbench.store.sim.agenda import chance, draw, schedule, take_next, trace
 from kvbench.store.sim.crashing import crash
 from kvbench.store.sim.outputs import finish_command, schedule_next, settle_outputs
-from kvbench.store.sim.records import PACKET_BYTES, Failure, Happening, Met
+from kvbench.store.sim.sim_records import PACKET_BYTES, Failure, Happening, Met
 
 TICK, PACKET, DISK, CLIENT = int(Happening.TICK), int(Happening.PACKET), int(Happening.DISK), int(Happening.CLIENT)
 FAULT, ROOM, RESTART = int(Happening.FAULT), int(Happening.ROOM), int(Happening.RESTART)
@@ -18,7 +18,7 @@ STRIKE_INSTALL, WATCH = int(Happening.STRIKE_INSTALL), int(Happening.WATCH)
 NO_PROGRESS, WORLD_FULL = int(Failure.NO_PROGRESS), int(Failure.WORLD_FULL)
 PAUSED, CLOCK_STEPPED = int(Met.PAUSE), int(Met.CLOCK_STEP)
 
-MS, S = faults.MS, faults.S
+MS, S = nemesis.MS, nemesis.S
 TICK_NS = 10 * MS
 TIMEOUT_NS = 4 * S
 ANSWERS_WANTED = 8
@@ -113,38 +113,38 @@ def any_member(world: Any) -> int:
 def strike(world: Any) -> None:
     """The next adversity."""
     state = world.state[0]
-    kind, who = faults.next_adversity(state), draw(state, int(state["options"]["members"]))
+    kind, who = nemesis.next_adversity(state), draw(state, int(state["options"]["members"]))
     if chance(state, 500):
         who = int(state["leader"])
     now, own = int(state["now_ns"]), world.members[who]
     if state["away"] >= 0 and chance(state, 850):
         return  # the others have to get on
     trace(state, kind, who)
-    if kind == faults.PARTITION:
-        faults.partition(state)
-    elif kind == faults.ONE_WAY:
-        faults.cut_one_way(state, who)
-    elif kind == faults.PAUSE:
+    if kind == nemesis.PARTITION:
+        nemesis.partition(state)
+    elif kind == nemesis.ONE_WAY:
+        nemesis.cut_one_way(state, who)
+    elif kind == nemesis.PAUSE:
         own["resumes_ns"] = min(now + 50 * MS + draw(state, 4 * S), int(state["options"]["faults_end_ns"]))
         state["met"][PAUSED] += 1
-    elif kind == faults.CRASH and chance(state, 300):
+    elif kind == nemesis.CRASH and chance(state, 300):
         crash(world, who, S)
-    elif kind == faults.CRASH:
+    elif kind == nemesis.CRASH:
         own["doomed"] = 1
-    elif kind == faults.ALL_CRASH:
+    elif kind == nemesis.ALL_CRASH:
         for one in range(int(state["options"]["members"])):
             crash(world, one, S)
-    elif kind == faults.FULL_DISK:
+    elif kind == nemesis.FULL_DISK:
         own["full"] = 1
         schedule(world, now + 500 * MS + draw(state, 3 * S), ROOM, who, 0, 0)
-    elif kind == faults.CLOCK_STEP:
+    elif kind == nemesis.CLOCK_STEP:
         own["clock_ns"] += 10 * MS + draw(state, 4 * S)
         state["met"][CLOCK_STEPPED] += 1
-    elif kind == faults.AWAY and state["away"] < 0:
+    elif kind == nemesis.AWAY and state["away"] < 0:
         away.send_away(world, who)
         return
     if chance(state, 400):
-        faults.mend(state)
+        nemesis.mend(state)
 
 
 @kernel
@@ -152,7 +152,7 @@ def heal(world: Any) -> None:
     """No more adversities: the ways work, pauses end, disks have room, who is down starts soon."""
     state = world.state[0]
     state["healed"] = 1
-    faults.mend(state)
+    nemesis.mend(state)
     away.bring_back(world)
     for who in range(int(state["options"]["members"])):
         own = world.members[who]
@@ -183,7 +183,7 @@ def happen(world: Any, event: Any) -> int:
         away.strike_install(world, who)
     elif kind == ISOLATE or kind == STRIKE_DOWN:
         if state["healed"] == 0 and kind == ISOLATE:
-            faults.isolate(state, who)
+            nemesis.isolate(state, who)
         elif state["healed"] == 0:
             crash(world, who, 20 * MS)
     elif kind == TIMEOUT:
@@ -337,7 +337,7 @@ def begin(world: Any, seed: int) -> None:
         world.packets_free[packet] = packet
     state["seed"], state["packets_free"], state["damaged"] = seed, len(world.packets), -1
     state["away"] = -1
-    faults.choose_options(state)
+    nemesis.choose_options(state)
     options = state["options"]
     for who in range(int(options["members"])):
         world.members[who]["clock_ns"] = S + draw(state, S)

@@ -4,11 +4,11 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy
-from kvbench.store.member.records import MEMBERS_MAX
-from kvbench.store.raft.records import READ_INDEX, READ_INDEX_ANSWER
+from kvbench.store.member.member_records import MEMBERS_MAX
+from kvbench.store.raft.raft_records import READ_INDEX, READ_INDEX_ANSWER
 from kvbench.store.sim.agenda import AGENDA_FULL, chance, draw, schedule
-from kvbench.store.sim.faults import MS, is_cut
-from kvbench.store.sim.records import ANSWER_BYTES, ANSWERS_KEPT, PACKET_BYTES, Happening, Met
+from kvbench.store.sim.nemesis import MS, is_cut
+from kvbench.store.sim.sim_records import ANSWER_BYTES, ANSWERS_KEPT, PACKET_BYTES, Happening, Met
 from kvbench.wire import peer
 
 PACKET = int(Happening.PACKET)

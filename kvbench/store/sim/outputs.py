@@ -8,11 +8,11 @@ from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.append import payload_of
 from kvbench.store.member import compiled_step
 from kvbench.store.member.codes import BUSY
-from kvbench.store.member.records import QUEUES, Buffer, DiskKind, File
+from kvbench.store.member.member_records import QUEUES, Buffer, DiskKind, File
 from kvbench.store.sim import clients, disk, network, watching
 from kvbench.store.sim.agenda import chance, draw, schedule, trace
 from kvbench.store.sim.away import note_receiving
-from kvbench.store.sim.records import INDEXES_MAX, QUEUE_DEPTH, Failure, Happening, Met
+from kvbench.store.sim.sim_records import INDEXES_MAX, QUEUE_DEPTH, Failure, Happening, Met
 from kvbench.wire.peer import frame_size
 
 CLIENT, DISK, ISOLATE = int(Happening.CLIENT), int(Happening.DISK), int(Happening.ISOLATE)

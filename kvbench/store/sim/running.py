@@ -13,7 +13,7 @@ from kvbench.store.keyspace.hash_kv import hash_begin, hash_some
 from kvbench.store.keyspace.reads import read
 from kvbench.store.member.state import MemberState, new_member
 from kvbench.store.sim import events
-from kvbench.store.sim.records import Failure, Met, new_world
+from kvbench.store.sim.sim_records import Failure, Met, new_world
 from kvbench.store.sim.starting import config_of, start_member
 from kvbench.wire import etcd_methods
 from kvbench.wire.proto import messages

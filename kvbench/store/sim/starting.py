@@ -6,14 +6,14 @@ import numpy as np
 import numpy.typing as npt
 
 from kvbench.store.log.damage import Damage
-from kvbench.store.log.records import LogDamage
+from kvbench.store.log.log_records import LogDamage
 from kvbench.store.log.replay import Replayed, Segment
 from kvbench.store.log.snapshot import new_stream, read_snapshot_header
-from kvbench.store.member.records import File
+from kvbench.store.member.member_records import File
 from kvbench.store.member.recovery import NO_SNAPSHOT, SnapshotFile, recover
 from kvbench.store.member.state import MemberConfig, MemberState, new_member
 from kvbench.store.sim import disk, events
-from kvbench.store.sim.records import SLOT_BYTES, SLOTS, Met, World
+from kvbench.store.sim.sim_records import SLOT_BYTES, SLOTS, Met, World
 
 CLUSTER_ID = 0x5EED
 

@@ -11,9 +11,9 @@ from kvbench.jit import kernel
 from kvbench.ops.history import ABSENT, EVERYTHING, ONE_KEY, OTHER_KEYS
 from kvbench.rt.buffer import load_le64
 from kvbench.store.keyspace import watch, watch_events, watchers
-from kvbench.store.keyspace.records import NO_ROOM
+from kvbench.store.keyspace.keyspace_records import NO_ROOM
 from kvbench.store.sim.agenda import chance, draw, schedule, trace
-from kvbench.store.sim.records import Failure, Happening, Met
+from kvbench.store.sim.sim_records import Failure, Happening, Met
 from kvbench.wire import etcd_requests, etcd_responses
 from kvbench.wire.protobuf import BYTES, COUNTS, ENDS, STARTS, next_field, read_message
 

@@ -7,7 +7,7 @@ import numpy as np
 from kvbench.ops import entries
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import apply, reads, requests
-from kvbench.store.keyspace.records import Store, StoreCode, new_store, set_identity
+from kvbench.store.keyspace.keyspace_records import Store, StoreCode, new_store, set_identity
 from kvbench.wire import etcd_methods
 from kvbench.wire.proto import messages
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.rt.buffer import load_le32
 from kvbench.store.keyspace import arena, history, layout, tree
-from kvbench.store.keyspace.records import BUCKETS_MIN, HISTORY_BLOCK_ENTRIES, LEAF_UNITS, NONE, Store
+from kvbench.store.keyspace.keyspace_records import BUCKETS_MIN, HISTORY_BLOCK_ENTRIES, LEAF_UNITS, NONE, Store
 from kvbench.store.keyspace.watchers import ASLEEP
 
 

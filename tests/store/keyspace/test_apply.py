@@ -8,8 +8,8 @@ import pytest
 from kvbench.ops import entries
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import apply, compaction, leases
+from kvbench.store.keyspace.keyspace_records import NONE, StoreCode, new_store, set_identity
 from kvbench.store.keyspace.layout import LONG_KEY, LONG_VALUE
-from kvbench.store.keyspace.records import NONE, StoreCode, new_store, set_identity
 from kvbench.wire import etcd_methods
 from kvbench.wire.proto import messages
 from tests.store.keyspace import strategies

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.rt import rng
 from kvbench.store.keyspace import arena, changes, key_hash, tree
+from kvbench.store.keyspace.keyspace_records import CLASSES, ROOT_UNITS, SPACE, Store, new_store
 from kvbench.store.keyspace.layout import key_at, key_bytes, key_record_bytes
-from kvbench.store.keyspace.records import CLASSES, ROOT_UNITS, SPACE, Store, new_store
 from tests.store.keyspace.invariants import Walk
 
 MANY = 6000 if JIT_ENABLED else 4000

@@ -11,7 +11,7 @@ from kvbench.jit import BOUNDSCHECK, JIT_ENABLED
 from kvbench.ops import entries
 from kvbench.rt import rng
 from kvbench.store.keyspace import apply
-from kvbench.store.keyspace.records import Store, new_store, set_identity
+from kvbench.store.keyspace.keyspace_records import Store, new_store, set_identity
 from kvbench.wire.proto import messages
 
 KEYS = 200_000 if JIT_ENABLED else 1_000

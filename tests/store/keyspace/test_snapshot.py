@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import compaction, hash_kv, snapshot, snapshot_load
-from kvbench.store.keyspace.records import StoreCode
+from kvbench.store.keyspace.keyspace_records import StoreCode
 from kvbench.wire.proto import messages
 from tests.store.keyspace import strategies
 from tests.store.keyspace.driver import Driver, Refused, check_request

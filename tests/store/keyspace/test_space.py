@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.rt import rng
 from kvbench.store.keyspace import arena, changes, compaction
-from kvbench.store.keyspace.records import CLASSES, new_store, set_identity
+from kvbench.store.keyspace.keyspace_records import CLASSES, new_store, set_identity
 from kvbench.wire.proto import messages
 from tests.store.keyspace.driver import CLUSTER, MEMBER, Driver
 from tests.store.keyspace.invariants import check_invariants

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.ops.store_errors import TEXT, StoreError
 from kvbench.store.keyspace import compaction, watch, watch_events, watchers
-from kvbench.store.keyspace.records import StoreCode
+from kvbench.store.keyspace.keyspace_records import StoreCode
 from kvbench.wire.proto import messages
 from tests.naive import store as naive
 from tests.store.keyspace import strategies

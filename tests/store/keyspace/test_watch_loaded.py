@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.store.keyspace import snapshot_load, watch, watch_events
-from kvbench.store.keyspace.records import CHAIN_EVENTS
+from kvbench.store.keyspace.keyspace_records import CHAIN_EVENTS
 from kvbench.wire.proto import messages
 from tests.store.keyspace import strategies
 from tests.store.keyspace.test_histories import Pair

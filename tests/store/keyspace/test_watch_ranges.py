@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from kvbench.jit import JIT_ENABLED
 from kvbench.store.keyspace import watch_ranges, watch_subjects
-from kvbench.store.keyspace.records import NONE, UNIT_BYTES, new_store
+from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES, new_store
 from tests.naive import store as naive
 
 names = st.binary(min_size=1, max_size=3).map(lambda text: bytes(97 + byte % 3 for byte in text))

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.store.log import append, durability, record_format
-from kvbench.store.log.records import Log, new_log
+from kvbench.store.log.log_records import Log, new_log
 from kvbench.store.log.replay import Replayed, Segment, replay
 
 CLUSTER, MEMBER = 0x1234567890, 77

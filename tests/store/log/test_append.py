@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from kvbench.ops.entries import ENTRY_PREFIX, PREFIX_BYTES
 from kvbench.store.log import append, durability, record_format
-from kvbench.store.log.records import (
+from kvbench.store.log.log_records import (
     COMPACTED,
     NO_ENTRY,
     NO_ROOM,

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.store.log import append
 from kvbench.store.log.damage import Damage
+from kvbench.store.log.log_records import SEGMENT_START, Log, LogDamage
 from kvbench.store.log.record_format import record_size
-from kvbench.store.log.records import SEGMENT_START, Log, LogDamage
 from kvbench.store.log.replay import Replayed
 from kvbench.store.log.tail import one_flip_explains
 from tests.naive import log as naive

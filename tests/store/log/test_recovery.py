@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.store.log import append, durability
 from kvbench.store.log.damage import Damage
-from kvbench.store.log.records import SEGMENT_START, LogDamage, new_log
+from kvbench.store.log.log_records import SEGMENT_START, LogDamage, new_log
 from kvbench.store.log.replay import Cut
 from tests.store.log.simulated import CLUSTER, MEMBER, Writer, array_of, contents, payloads, recovered, small_log
 

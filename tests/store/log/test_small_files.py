@@ -12,8 +12,8 @@ from kvbench.jit import JIT_ENABLED
 from kvbench.store.log import append, snapshot
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.identity import IDENTITY_BYTES, Identity, pack_identity, unpack_identity
+from kvbench.store.log.log_records import BAD_HEADER, BLANK, NEWER_FORMAT, LogDamage, new_log
 from kvbench.store.log.mark import COPIES, MARK, MARK_BYTES, new_mark, newest_mark, read_mark, write_mark
-from kvbench.store.log.records import BAD_HEADER, BLANK, NEWER_FORMAT, LogDamage, new_log
 from tests.naive.crc32c import crc32c
 from tests.store.log.simulated import CLUSTER, MEMBER, array_of, small_log
 

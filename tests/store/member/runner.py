@@ -12,7 +12,7 @@ import numpy as np
 from kvbench.store.log.replay import Replayed, Segment
 from kvbench.store.log.snapshot import new_stream, read_snapshot_header
 from kvbench.store.member import step
-from kvbench.store.member.records import QUEUES, Buffer, DiskKind, File
+from kvbench.store.member.member_records import QUEUES, Buffer, DiskKind, File
 from kvbench.store.member.recovery import NO_SNAPSHOT, Snapshot, SnapshotFile, recover
 from kvbench.store.member.state import MemberConfig, MemberState, new_member
 from kvbench.wire import peer

@@ -10,7 +10,7 @@ from kvbench.rt.codes import NODE
 from kvbench.store.log.damage import Damage
 from kvbench.store.member import step
 from kvbench.store.member.codes import MemberError
-from kvbench.store.member.records import CommandKind, File, Queue
+from kvbench.store.member.member_records import CommandKind, File, Queue
 from kvbench.wire.etcd_methods import Method
 from kvbench.wire.proto import messages as pb
 from tests.store.member.runner import MARK, Cluster, Member

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kvbench.ops.store_errors import StoreError
-from kvbench.store.member.records import Queue
+from kvbench.store.member.member_records import Queue
 from kvbench.wire.etcd_methods import Method
 from kvbench.wire.proto import messages as pb
 from tests.store.member.runner import Cluster, Member

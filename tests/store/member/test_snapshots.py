@@ -7,7 +7,7 @@ import pytest
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.member import step
 from kvbench.store.member.codes import MemberError
-from kvbench.store.member.records import CommandKind, File, OwnStage, Queue, Reader, ReceiveStage
+from kvbench.store.member.member_records import CommandKind, File, OwnStage, Queue, Reader, ReceiveStage
 from kvbench.store.member.snapshot_write import RETRY_NS
 from kvbench.wire.etcd_methods import Method
 from kvbench.wire.proto import messages as pb

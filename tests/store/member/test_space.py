@@ -4,7 +4,7 @@ from typing import Any
 
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.member import step
-from kvbench.store.member.records import CommandKind, Queue
+from kvbench.store.member.member_records import CommandKind, Queue
 from kvbench.wire.etcd_methods import Method
 from kvbench.wire.proto import messages as pb
 from tests.store.member.runner import Cluster, Member

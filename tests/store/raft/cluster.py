@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.store.raft import core, invariants, setup
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     APPEND,
     DONE,
     ENTRIES,

@@ -1,6 +1,6 @@
 """What the tests of the paper's sentences share."""
 
-from kvbench.store.raft.records import Kind
+from kvbench.store.raft.raft_records import Kind
 from tests.store.raft.cluster import Cluster, Envelope, Member
 
 T = 10

@@ -2,7 +2,7 @@
 
 import random
 
-from kvbench.store.raft.records import RaftError, Role
+from kvbench.store.raft.raft_records import RaftError, Role
 from tests.store.raft.cluster import Cluster, Envelope, Member
 
 OPTIONS = {

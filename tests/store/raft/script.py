@@ -34,7 +34,7 @@ numbers from 0. After each command the members that changed are shown, then the 
 from pathlib import Path
 from typing import Any
 
-from kvbench.store.raft.records import NONE, Kind, Progress, RaftError, Role, Stepped
+from kvbench.store.raft.raft_records import NONE, Kind, Progress, RaftError, Role, Stepped
 from tests.store.raft.cluster import Cluster, Envelope, Member
 
 SHOWN = ("role", "term", "vote", "leader", "base_index", "last_index", "durable_index", "commit", "hard_state")

@@ -7,7 +7,7 @@ from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.raft import core
-from kvbench.store.raft.records import LEADER, MEMBERS_MAX, NONE
+from kvbench.store.raft.raft_records import LEADER, MEMBERS_MAX, NONE
 from tests.store.raft.storm_world import (
     CONTEXTS,
     INDEXES,

@@ -10,7 +10,7 @@ from kvbench.jit import kernel
 from kvbench.rt import rng
 from kvbench.store.raft import core, invariants, setup
 from kvbench.store.raft.invariants import SEEN, Witness
-from kvbench.store.raft.records import (
+from kvbench.store.raft.raft_records import (
     APPEND,
     BAD_MESSAGE,
     ENTRIES,

@@ -6,7 +6,7 @@ version); "thesis, section" one of Ongaro: "Consensus: Bridging Theory and Pract
 
 import pytest
 
-from kvbench.store.raft.records import Kind, RaftError, Role, Stepped
+from kvbench.store.raft.raft_records import Kind, RaftError, Role, Stepped
 from tests.store.raft.cluster import message
 from tests.store.raft.paper import begin_campaign, give, make, sent
 

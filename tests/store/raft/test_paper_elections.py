@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvbench.store.raft.records import NONE, Kind, Stepped
+from kvbench.store.raft.raft_records import NONE, Kind, Stepped
 from tests.store.raft.cluster import message
 from tests.store.raft.paper import T, begin_campaign, give, make, sent, silence
 

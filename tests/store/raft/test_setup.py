@@ -3,7 +3,7 @@
 import pytest
 
 from kvbench.store.raft import core, setup
-from kvbench.store.raft.records import NONE, RaftError
+from kvbench.store.raft.raft_records import NONE, RaftError
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kvbench.jit import JIT_ENABLED
-from kvbench.store.raft.records import Kind, Progress, Role
+from kvbench.store.raft.raft_records import Kind, Progress, Role
 from tests.naive.raft import Naive
 from tests.naive.raft_state import Message
 from tests.store.raft.cluster import ENTRY_BYTES, Cluster, Member

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.store.log.identity import Identity
-from kvbench.store.member.records import DISK_COMMAND, Buffer, DiskKind, File, Queue
+from kvbench.store.member.member_records import DISK_COMMAND, Buffer, DiskKind, File, Queue
 from kvbench.store.server import disk_thread
 from kvbench.store.server.disk import Disk, give_all
 from kvbench.store.server.folder import Folder

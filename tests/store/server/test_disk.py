@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.jit import JIT_ENABLED
-from kvbench.store.member.records import Buffer, DiskKind, File, Queue
+from kvbench.store.member.member_records import Buffer, DiskKind, File, Queue
 from kvbench.store.server.disk_thread import BYTES_READ, BYTES_WRITTEN, SYNC_BUCKET_COUNT, SYNC_BUCKETS, SYNC_NS, SYNCS
 from tests.naive.disk import NaiveDisk
 from tests.store.server.disk_driver import Buffers, Driver, command, real_disk

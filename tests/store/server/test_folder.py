@@ -16,10 +16,10 @@ import pytest
 from kvbench.jit.sources import PACKAGE_ROOT
 from kvbench.store.log import append, durability, snapshot
 from kvbench.store.log.identity import IDENTITY_BYTES, Identity, pack_identity
+from kvbench.store.log.log_records import SEGMENT_START, Log, new_log
 from kvbench.store.log.mark import MARK_BYTES, new_mark, newest_mark, write_mark
-from kvbench.store.log.records import SEGMENT_START, Log, new_log
 from kvbench.store.log.replay import Replayed, Segment, replay
-from kvbench.store.member.records import Buffer, DiskKind, File, Queue
+from kvbench.store.member.member_records import Buffer, DiskKind, File, Queue
 from kvbench.store.server.disk import Disk
 from kvbench.store.server.folder import Folder, FolderDamaged, FolderForeign, FolderInUse, SnapshotFound, read_identity
 from tests.store.log.simulated import array_of, payloads, read_back

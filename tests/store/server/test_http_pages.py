@@ -9,16 +9,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvbench.grpc_server.records import DURATIONS, METHODS_COUNTED, STATUSES
+from kvbench.grpc_server.grpc_records import DURATIONS, METHODS_COUNTED, STATUSES
 from kvbench.jit.kernels import Kernel
-from kvbench.store.member.records import STATISTICS
+from kvbench.store.member.member_records import STATISTICS
 from kvbench.store.server import http1, http_pages, metrics, protobuf_writer, python_calls
 from kvbench.store.server.durations import Durations
 from kvbench.store.server.identity import derive_id, make_identity
 from kvbench.store.server.metrics import Sources, code_name, render
 from kvbench.store.server.protobuf_writer import content, number, numbers, text, varint
-from kvbench.store.server.records import CONNECTED, FIGURES, WAY, Figure
 from kvbench.store.server.round_trips import RoundTrips, round_trip_s
+from kvbench.store.server.server_records import CONNECTED, FIGURES, WAY, Figure
 from kvbench.targets.asking import parse_metrics
 from kvbench.wire.etcd_methods import Method
 from kvbench.wire.proto import messages

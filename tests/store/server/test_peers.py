@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from kvbench.store.raft.records import HEARTBEAT
+from kvbench.store.raft.raft_records import HEARTBEAT
 from kvbench.store.server.identity import make_identity, make_proofs
 from kvbench.store.server.process import Exit
 from kvbench.store.server.settings import MemberSettings

@@ -4,7 +4,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.store.sim import agenda
-from kvbench.store.sim.records import EVENTS_MAX, World, new_world
+from kvbench.store.sim.sim_records import EVENTS_MAX, World, new_world
 from tests.naive.agenda import Agenda
 
 WORLD = new_world()

@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.store.sim import disk
-from kvbench.store.sim.records import SLOT_BYTES, SLOTS, World, new_world
+from kvbench.store.sim.sim_records import SLOT_BYTES, SLOTS, World, new_world
 from tests.naive.sim_disk import Disk
 
 WORLD = new_world()

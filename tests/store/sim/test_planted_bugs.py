@@ -28,10 +28,14 @@ class Patch:
 
 NUMBER = [
     Patch(
-        "store/member/records.py", "NODE = np.dtype(\n    [\n", 'NODE = np.dtype(\n    [\n        ("bug", np.int64),\n'
+        "store/member/member_records.py",
+        "NODE = np.dtype(\n    [\n",
+        'NODE = np.dtype(\n    [\n        ("bug", np.int64),\n',
     ),
     Patch(
-        "store/raft/records.py", "RAFT = np.dtype(\n    [\n", 'RAFT = np.dtype(\n    [\n        ("bug", np.int64),\n'
+        "store/raft/raft_records.py",
+        "RAFT = np.dtype(\n    [\n",
+        'RAFT = np.dtype(\n    [\n        ("bug", np.int64),\n',
     ),
     Patch(
         "store/member/state.py",

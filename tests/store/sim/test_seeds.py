@@ -8,9 +8,9 @@ from collections import Counter
 import pytest
 
 from kvbench.jit import JIT_ENABLED
-from kvbench.store.sim.records import Met
 from kvbench.store.sim.running import Outcome, Simulator
 from kvbench.store.sim.seeds import outcomes
+from kvbench.store.sim.sim_records import Met
 
 SEEDS = 500
 LEAST = {

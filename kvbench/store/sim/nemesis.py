@@ -4,9 +4,9 @@ from enum import IntEnum
 from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.store.member.records import MEMBERS_MAX
+from kvbench.store.member.member_records import MEMBERS_MAX
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.records import WATCHERS_MAX, Met
+from kvbench.store.sim.sim_records import WATCHERS_MAX, Met
 
 MS = 1_000_000
 S = 1_000_000_000

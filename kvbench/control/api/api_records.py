@@ -11,9 +11,9 @@ from kvbench.client.dispatch import ETCD, ZOOKEEPER
 from kvbench.client.etcd_records import EtcdClient
 from kvbench.client.zookeeper_records import ZooKeeperClient
 from kvbench.jit import bundle
-from kvbench.net.records import Net
+from kvbench.net.net_records import Net
 from kvbench.net.table import new_net
-from kvbench.ops.records import OPERATION, OUTCOME
+from kvbench.ops.request_records import OPERATION, OUTCOME
 from kvbench.rt import bitmap
 
 Column = npt.NDArray[Any]

@@ -8,7 +8,7 @@ import numpy.typing as npt
 
 from kvbench.jit import bundle
 from kvbench.ops.history import HISTORY, SPAN, WATCHED
-from kvbench.store.member.records import DISK_COMMAND, MEMBERS_MAX, QUEUES
+from kvbench.store.member.member_records import DISK_COMMAND, MEMBERS_MAX, QUEUES
 from kvbench.wire.protobuf import new_fields
 
 SECTOR_BYTES = 512

@@ -8,9 +8,9 @@ import numpy.typing as npt
 
 from kvbench.grpc_server.memory import reserve
 from kvbench.jit import bundle
-from kvbench.net.records import ADDRESS_BYTES
+from kvbench.net.net_records import ADDRESS_BYTES
 from kvbench.net.table import socket_address
-from kvbench.store.member.records import MEMBERS_MAX
+from kvbench.store.member.member_records import MEMBERS_MAX
 from kvbench.store.server.identity import Proofs
 
 BUSY_NUMBERS = 4

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kvbench.compare import faults
+from kvbench.compare import fault_costs
 from kvbench.compare.comparison import of_summary
 from tests.compare.entries import entry
 
@@ -24,7 +24,7 @@ def met(target: str, repeat: int, *costs: dict[str, Any], **changes: Any) -> dic
 
 
 def sentences(*runs: dict[str, Any]) -> list[str]:
-    return faults.sentences(of_summary({"runs": list(runs)}))
+    return fault_costs.sentences(of_summary({"runs": list(runs)}))
 
 
 def test_one_run_is_told_as_it_was() -> None:
@@ -55,16 +55,16 @@ def test_what_was_so_before_is_said() -> None:
 
 def test_figures_are_the_worst_of_a_phases_faults() -> None:
     run = met("etcd", 1, cost(1.0, 5), cost(2.0, 7, goodput_share=0.5, recovery_s=0.0))
-    read = {metric.name: metric.read(run, "put") for metric in faults.FAULTS}
+    read = {metric.name: metric.read(run, "put") for metric in fault_costs.FAULTS}
     assert read == {"unavailable": 2e9, "recovery": 1e9, "goodput": 50.0, "lost": 12.0}
-    assert faults.RECOVERY.read(met("etcd", 1, cost(0.0, 0)), "put") == 1e7
-    assert faults.RECOVERY.read(met("etcd", 1, cost(9.0, 0, recovery_s=None)), "put") is None
-    assert all(metric.read(entry("etcd", 1, 5.0), "put") is None for metric in faults.FAULTS)
+    assert fault_costs.RECOVERY.read(met("etcd", 1, cost(0.0, 0)), "put") == 1e7
+    assert fault_costs.RECOVERY.read(met("etcd", 1, cost(9.0, 0, recovery_s=None)), "put") is None
+    assert all(metric.read(entry("etcd", 1, 5.0), "put") is None for metric in fault_costs.FAULTS)
 
 
 def test_the_clients_rules_are_told_once() -> None:
     comparison = of_summary({"runs": [met("etcd", 1, cost(1.0, 5)), met("raft", 1, cost(1.0, 5))]})
-    assert faults.rules(comparison) == [
+    assert fault_costs.rules(comparison) == [
         "clients: who loses a connection asks the next member after 10 ms; what failed is not sent again"
     ]
 
@@ -77,7 +77,7 @@ def test_what_happens_again_and_again_is_told_once() -> None:
         "etcd (1.2.3), leader killed 3 times: 2.00 s (median of 3; 1.00 s to 3.00 s) without writes,"
         " 6 requests failed (5 to 7)"
     ]
-    (worst,) = faults.worst_of_each(run["faults"])
+    (worst,) = fault_costs.worst_of_each(run["faults"])
     assert worst["what"] == "leader m2 killed, the worst of 3 times"
     assert worst["operations"]["put"]["unavailable_s"] == 3.0
 

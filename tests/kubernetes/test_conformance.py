@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from kvbench.config.pods import PodsWorkload
-from kvbench.kubernetes.judging import Judgement, for_judging, judge, same_reason
+from kvbench.kubernetes.conformance import Judgement, for_judging, judge, same_reason
 from kvbench.sched.columns import Options
 from kvbench.sched.objects import HOSTNAME, Node, Pod
 from kvbench.targets import launch

@@ -13,7 +13,7 @@ import numpy.typing as npt
 
 from kvbench.grpc_server.memory import reserve
 from kvbench.jit import bundle
-from kvbench.net.records import EVENT_BYTES
+from kvbench.net.net_records import EVENT_BYTES
 from kvbench.wire import etcd_methods, grpc, grpc_pool, http2_records
 from kvbench.wire.http2_records import FRAME_BYTES_MAX, FRAME_HEADER_BYTES
 

@@ -11,7 +11,7 @@ from kvbench.cli.scheduling import say
 from kvbench.config.pods import load_pods
 from kvbench.config.source import ConfigError
 from kvbench.jit import ahead
-from kvbench.kubernetes import judging
+from kvbench.kubernetes import conformance
 from kvbench.run.interrupt import Interruption
 from kvbench.run.request import ExitCode
 from kvbench.sched.scheduler import KERNELS
@@ -44,10 +44,10 @@ def judge_command(
     spec = parse_target(schedulers[0])
     if "store=" not in schedulers[0] and not default_version("etcd"):
         spec = replace(spec, store="raft")
-    spec, workload = judging.with_configuration(spec, workload)
-    spec = judging.for_judging(spec, workload)
+    spec, workload = conformance.with_configuration(spec, workload)
+    spec = conformance.for_judging(spec, workload)
     launch.check_startable(spec)
-    ahead.compile_ahead([KERNELS, judging.KERNELS], say)
+    ahead.compile_ahead([KERNELS, conformance.KERNELS], say)
     said_at = time.monotonic()
 
     def progress(pods: int) -> None:
@@ -62,20 +62,20 @@ def judge_command(
         target = launch.start(spec, Path(folder), say)
         try:
             assert isinstance(target, LocalKubernetes)
-            found = judging.judge(workload, target, progress)
+            found = conformance.judge(workload, target, progress)
         finally:
             with interruption.shielded():
                 target.stop()
     guard().forget_folder(Path(folder))
     if as_json:
         consoles.print_json({"workload": workload.name, "engine": engine, "version": target.version}
-                            | judging.as_dict(found))  # fmt: skip
+                            | conformance.as_dict(found))  # fmt: skip
     else:
         show(found, engine, target.version, len(workload.nodes))
     return ExitCode.OK if found.is_good else ExitCode.INVALID_RUN
 
 
-def show(found: judging.Judgement, engine: str, version: str, nodes: int) -> None:
+def show(found: conformance.Judgement, engine: str, version: str, nodes: int) -> None:
     """Sentences for people."""
     if found.enough:
         show_sampling(found, version, nodes)
@@ -93,7 +93,7 @@ def show(found: judging.Judgement, engine: str, version: str, nodes: int) -> Non
         write_first([f"{each.pod}{what}: kube-scheduler {each.theirs}, {engine} {each.ours}" for each in differences])
 
 
-def show_sampling(found: judging.Judgement, version: str, nodes: int) -> None:
+def show_sampling(found: conformance.Judgement, version: str, nodes: int) -> None:
     """Whether choices among a part of the nodes were right."""
     right = found.pods - len(found.wrong)
     share = f"All {right:,}" if found.is_good else f"{right:,} of {found.pods:,}"
