@@ -16,11 +16,12 @@ from kvbench.targets.commands import ask
 from kvbench.targets.sources.wheel import installed_binaries
 from kvbench.targets.versions import known_data_bug, version_key
 
-KINDS = ("etcd", "zookeeper", "kubernetes", "etcdctl", "etcd-benchmark")
+KINDS = ("etcd", "zookeeper", "kubernetes", "etcdctl", "etcdutl", "etcd-benchmark")
 GIVEN = "binary="
 DEBIAN_JARS = Path("/usr/share/java")
 _PROGRAM_NAMES = {
-    "etcd": "etcd", "kubernetes": "kube-scheduler", "etcdctl": "etcdctl", "etcd-benchmark": "benchmark",
+    "etcd": "etcd", "kubernetes": "kube-scheduler", "etcdctl": "etcdctl", "etcdutl": "etcdutl",
+    "etcd-benchmark": "benchmark",
 }  # fmt: skip
 KUBE_APISERVER = "kube-apiserver"
 """Lies beside kube-scheduler, in releases and builds of Kubernetes."""
@@ -94,8 +95,8 @@ def _find_programs(kind: str) -> list[FoundServer]:
     on_path = shutil.which(program)
     if on_path:
         candidates.append(("PATH", Path(on_path)))
-    # etcdctl lies beside etcd when it came in a wheel or a Debian package.
-    for owner in (kind, "etcd") if kind == "etcdctl" else (kind,):
+    # The tools lie beside etcd when it came in a wheel or a Debian package.
+    for owner in (kind, "etcd") if kind in ("etcdctl", "etcdutl") else (kind,):
         candidates += [("cache", folder / program) for folder in version_folders(owner)]
     wheel = installed_binaries()
     if wheel is not None:
@@ -113,7 +114,7 @@ def _ask_version(kind: str, path: Path) -> str:
     if not (path.is_file() and os.access(path, os.X_OK)):
         return ""
     asked = {
-        "etcd": _etcd_version, "kubernetes": _kubernetes_version, "etcdctl": _etcdctl_version,
+        "etcd": _etcd_version, "kubernetes": _kubernetes_version, "etcdctl": _tool_version, "etcdutl": _tool_version,
         "etcd-benchmark": _benchmark_version,
     }  # fmt: skip
     return asked[kind](path)
@@ -135,8 +136,8 @@ def _etcd_version(path: Path) -> str:
     return found.group(1) if found else ""
 
 
-def _etcdctl_version(path: Path) -> str:
-    found = re.search(r"^etcdctl version: (\S+)", ask([str(path), "version"]), re.MULTILINE)
+def _tool_version(path: Path) -> str:
+    found = re.search(r"^etcd[cu]tl version: (\S+)", ask([str(path), "version"]), re.MULTILINE)
     return found.group(1) if found else ""
 
 
