@@ -24,11 +24,11 @@ class Watched:
     def __init__(self, history: History) -> None:
         acts = history["act"]
         self.history = history
-        told = np.flatnonzero((acts == WATCH) | (acts == EVENT))
-        self.told = told[np.argsort(history["client"][told], kind="stable")]
+        received = np.flatnonzero((acts == WATCH) | (acts == EVENT))
+        self.received = received[np.argsort(history["client"][received], kind="stable")]
         """Watches and their events, by watch, in the order in which they came."""
         writes = np.flatnonzero((acts == WRITE) | (acts == CAS) | (acts == DELETE))
-        writes = writes[np.isin(history["key"][writes], np.unique(history["key"][told]))]
+        writes = writes[np.isin(history["key"][writes], np.unique(history["key"][received]))]
         self.unknown = writes[history["seen"][writes] == UNKNOWN]
         answered = writes[(history["seen"][writes] == OK) & (history["revision"][writes] > 0)]
         order = np.lexsort((history["revision"][answered], history["key"][answered]))
@@ -46,15 +46,16 @@ class Watched:
 
     def spans(self) -> Iterator[tuple[int, Int64s, bool]]:
         """Each stretch that a watch stood: its WATCH, its EVENTs, and whether it stood until the end."""
-        history, told = self.history, self.told
-        begins = np.flatnonzero(history["act"][told] == WATCH)
+        history, received = self.history, self.received
+        clients = history["client"][received]
+        begins = np.flatnonzero(history["act"][received] == WATCH)
         for number, begin in enumerate(begins):
-            end = begins[number + 1] if number + 1 < len(begins) else len(told)
-            is_last = number + 1 == len(begins) or history["client"][told[end]] != history["client"][told[begin]]
-            yield int(told[begin]), told[begin + 1 : end], bool(is_last)
+            end = begins[number + 1] if number + 1 < len(begins) else len(received)
+            is_last = number + 1 == len(begins) or clients[end] != clients[begin]
+            yield int(received[begin]), received[begin + 1 : end], bool(is_last)
 
 
-def check_events(history: History) -> list[Violation]:
+def check_events(history: History, is_complete: bool = True) -> list[Violation]:
     """What etcd's watches got wrong; empty: nothing. A watch that was lost need only have told of what came before."""
     watched = Watched(history)
     revisions = history["revision"]
@@ -73,7 +74,7 @@ def check_events(history: History) -> list[Violation]:
             continue
         writes = watched.writes_of(key)
         due = writes[revisions[writes] > revisions[watch]]
-        if not is_last:
+        if not (is_last and is_complete):
             due = due[revisions[due] <= (found[-1] if len(found) else 0)]
         missing = due[~np.isin(revisions[due], found)]
         if len(missing):
@@ -87,7 +88,7 @@ def check_events(history: History) -> list[Violation]:
 def check_asked(watched: Watched) -> list[Violation]:
     """Events of values that nobody wrote."""
     history = watched.history
-    events = watched.told[history["act"][watched.told] == EVENT]
+    events = watched.received[history["act"][watched.received] == EVENT]
     events = events[history["value"][events] != ABSENT]
     written = history["value"][np.concatenate([watched.answered, watched.unknown])]
     return [
@@ -96,34 +97,34 @@ def check_asked(watched: Watched) -> list[Violation]:
     ]
 
 
-def shared_watches(history: History, told: Int64s) -> Iterator[tuple[Int64s, Int64s, bool]]:
+def shared_watches(history: History, received: Int64s) -> Iterator[tuple[Int64s, Int64s, bool]]:
     """ZooKeeper: watchers of one key share a watch within their session. Their WATCHes, its EVENTs, and whether some of
     them have no later session.
     """
-    sessions, keys = history["session"][told], history["key"][told]
-    order = np.lexsort((told, keys, sessions))
-    told, sessions, keys = told[order], sessions[order], keys[order]
-    if len(told) == 0:
+    sessions, keys = history["session"][received], history["key"][received]
+    order = np.lexsort((received, keys, sessions))
+    received, sessions, keys = received[order], sessions[order], keys[order]
+    if len(received) == 0:
         return
-    is_watch = history["act"][told] == WATCH
+    is_watch = history["act"][received] == WATCH
     # A client's later session has a higher number.
-    clients, places = np.unique(history["client"][told], return_inverse=True)
+    clients, places = np.unique(history["client"][received], return_inverse=True)
     latest = np.full(len(clients), np.iinfo(np.int64).min)
     np.maximum.at(latest, places[is_watch], sessions[is_watch])
     is_latest = is_watch & (latest[places] == sessions)
     starts = np.flatnonzero((np.diff(sessions, prepend=sessions[0] - 1) != 0) | (np.diff(keys, prepend=keys[0]) != 0))
-    for first, end in pairwise([*starts.tolist(), len(told)]):
-        part, watches = told[first:end], is_watch[first:end]
+    for first, end in pairwise([*starts.tolist(), len(received)]):
+        part, watches = received[first:end], is_watch[first:end]
         yield part[watches], part[~watches], bool(is_latest[first:end].any())
 
 
-def check_notifications(history: History) -> list[Violation]:
+def check_notifications(history: History, is_complete: bool = True) -> list[Violation]:
     """What ZooKeeper's watches got wrong; empty: nothing."""
     watched = Watched(history)
     revisions, values = history["revision"], history["value"]
     by_value = watched.answered[np.argsort(values[watched.answered], kind="stable")]
     violations = []
-    for watches, events, is_last in shared_watches(history, watched.told):
+    for watches, events, is_last in shared_watches(history, watched.received):
         key = int(history["key"][watches[0] if len(watches) else events[0]])
         places = np.minimum(np.searchsorted(values[by_value], values[events]), max(len(by_value) - 1, 0))
         is_known = values[by_value[places]] == values[events] if len(by_value) else np.zeros(len(events), np.bool_)
@@ -133,7 +134,7 @@ def check_notifications(history: History) -> list[Violation]:
             rows = (int(known[wrong[0]]), int(known[wrong[0] + 1]))
             violations.append(Violation(f"key {key}: a watch told of an older value after a newer one", rows))
         every = watched.writes_of(key)
-        is_sure = is_last and key not in history["key"][watched.unknown]
+        is_sure = is_last and is_complete and key not in history["key"][watched.unknown]
         if len(every) == 0 or not is_sure or (history["act"][every] == DELETE).any():
             continue
         last = int(every[-1])

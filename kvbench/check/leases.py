@@ -37,14 +37,14 @@ def check_leases(history: History, ttl_ns: int, last_look: int) -> list[Violatio
     since_ns = rows["returned"] - rows["invoked"][last]
     found = ~is_end & ~is_gone
     late_ns = rows["invoked"] - rows["returned"][last]
-    told = (
+    rules = (
         (is_gone & (rows["returned"] < begun[lease]) & (since_ns < ttl_ns), last,
          "a lease was gone before its time to live was over"),
         (found & (rows["invoked"] > done[lease]), None, "a lease was there after it had been revoked"),
         (found & is_look & (late_ns > ttl_ns + GRACE_NS), last, "a lease was there long after its time to live"),
     )  # fmt: skip
     violations = []
-    for wrong, befores, what in told:
+    for wrong, befores, what in rules:
         for place in np.flatnonzero(wrong)[:VIOLATIONS_MAX]:
             before = int(np.flatnonzero(is_sure & (lease == lease[place]))[0] if befores is None else befores[place])
             violations.append(Violation(what, (int(order[before]), int(order[place]))))

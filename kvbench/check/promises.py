@@ -33,21 +33,24 @@ class Judgement(NamedTuple):
     lost_keys: npt.NDArray[np.int64]
     """Keys that do not hold what was written to them last."""
     violations: list[Violation]
+    rolled_back_writes: int = 0
+    """Acknowledged writes that a restore discarded because they were made after its backup."""
 
 
-def judge(history: History, kind: str, fanout: int | None = None) -> Judgement:
+def judge(history: History, kind: str, fanout: int | None = None, is_complete: bool = True) -> Judgement:
     """Check a whole history of a ``kind`` of store ("etcd", "raft" or "zookeeper").
 
     ``fanout``: of the directories whose keys ranges found (``ranges``); None: ranges were over something else.
+    ``is_complete``: whether watches had time to deliver their last events.
     """
     every = history["act"] <= OLD_READ
     is_operation = every & ~is_range(history)
     if kind == "zookeeper":
         history = history.copy()
         history["act"][(history["act"] == READ) & ~is_last_look(history)] = OLD_READ
-        violations = check_notifications(history)
+        violations = check_notifications(history, is_complete)
     else:
-        violations = check_events(history)
+        violations = check_events(history, is_complete)
     fresh = np.flatnonzero(is_operation & needs_checking(history) & (history["act"] != OLD_READ))
     # Keys with deletes and compare-and-swaps are left to the revisions, whose order is one that explains them.
     sortable, _ = split(history, fresh, ABSENT)

@@ -107,14 +107,14 @@ def text_of(violation: Violation, proof: History) -> str:
     for operation in proof:
         begun = f"{(int(operation['invoked']) - begin) / 1e9:.6f}"
         ended = "-" if operation["seen"] == UNKNOWN else f"{(int(operation['returned']) - begin) / 1e9:.6f}"
-        lines.append(f"    {begun:<10} {ended:<10} {int(operation['client']):<7} {told(operation, names)}")
+        lines.append(f"    {begun:<10} {ended:<10} {int(operation['client']):<7} {describe(operation, names)}")
     return "\n".join([*lines, "", "Times are seconds since the first of them began."])
 
 
-def told(operation: np.void, names: dict[int, str]) -> str:
+def describe(operation: np.void, names: dict[int, str]) -> str:
     """An operation in words."""
     if operation["key"] < 0:
-        return told_of_many(operation)
+        return describe_range_or_lease(operation)
     act, seen = int(operation["act"]), int(operation["seen"])
     value, expected = names[int(operation["value"])], names.get(int(operation["expected"]), "")
     key = f"key {int(operation['key'])}"
@@ -136,7 +136,7 @@ def told(operation: np.void, names: dict[int, str]) -> str:
     return said + (f" (revision {int(operation['revision'])})" if operation["revision"] > 0 else "")
 
 
-def told_of_many(operation: np.void) -> str:
+def describe_range_or_lease(operation: np.void) -> str:
     """A range in words, or what was done with a lease, which has no revision."""
     if operation["revision"] > 0:
         found = f"found {int(operation['found_revision']):,} keys in the range from key {-1 - int(operation['key'])} on"

@@ -1,0 +1,79 @@
+"""Check a history in which the store was restored from backups.
+
+A restore forks the history. The new branch inherits the operations up to the backup's revision and continues with
+those answered after the restore. Each branch must be a correct history on its own, so the restored store has to hold
+exactly what the backup's revision held: nothing less, and nothing that was acknowledged later.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from kvbench.check.findings import Violation
+from kvbench.check.promises import History, Judgement, judge, placed
+from kvbench.ops.history import CAS, DELETE, NEVER, OK, OLD_READ, UNKNOWN, WRITE
+
+OPERATOR = -2
+"""``client`` of the deletes that a ``delete-all`` step made."""
+
+Mask = npt.NDArray[np.bool_]
+
+
+class Restore(NamedTuple):
+    """One restore. Times are on the history's clock."""
+
+    backup_ns: int
+    """When the backup was requested."""
+    revision: int
+    """The last revision in the backup."""
+    restored_ns: int
+    """A moment when the old members were gone and the restored ones had not started yet."""
+
+
+def judge_branches(history: History, kind: str, fanout: int | None, restores: Sequence[Restore]) -> Judgement:
+    """Like ``promises.judge``, for a history with any number of restores, given in order."""
+    if not restores:
+        return judge(history, kind, fanout)
+    is_write = np.isin(history["act"], (WRITE, CAS, DELETE)) & (history["seen"] == OK)
+    branches = split_branches(history, restores)
+    violations: list[Violation] = []
+    for restore in restores:
+        parent = branches[_branch_at(restore.backup_ns, restores)]
+        is_due = is_write & parent & (history["returned"] < restore.backup_ns)
+        for row in np.flatnonzero(is_due & (history["revision"] > restore.revision))[:1]:
+            what = (
+                f"the backup ends at revision {restore.revision}, but revision {history['revision'][row]} had been"
+                " acknowledged before it was requested"
+            )
+            violations.append(Violation(what, (int(row),)))
+    for branch in branches:
+        rows = np.flatnonzero(branch)
+        last = judge(history[rows], kind, fanout, is_complete=branch is branches[-1])
+        violations += placed(rows, last.violations)
+    operations = int((history["act"] <= OLD_READ).sum())
+    rolled_back = int((is_write & ~branches[-1] & (history["client"] != OPERATOR)).sum())
+    return Judgement(operations, len(history) - operations, last.lost_keys, [*dict.fromkeys(violations)], rolled_back)
+
+
+def split_branches(history: History, restores: Sequence[Restore]) -> list[Mask]:
+    """The rows of the original branch, then those of the branch that each restore started."""
+    is_unknown = history["seen"] == UNKNOWN
+    has_revision = (history["act"] <= OLD_READ) & (history["revision"] > 0)
+    ends = [*(restore.restored_ns for restore in restores), NEVER]
+    answered_in = np.searchsorted(ends, history["returned"])
+    branches: list[Mask] = []
+    for number, end in enumerate(ends):
+        # A write without an answer may take effect at any later time, so it belongs to every later branch too.
+        branch = np.where(is_unknown, history["invoked"] <= end, answered_in == number)
+        if number:
+            restore = restores[number - 1]
+            parent = branches[_branch_at(restore.backup_ns, restores)]
+            branch |= parent & has_revision & (history["revision"] <= restore.revision)
+        branches.append(branch)
+    return branches
+
+
+def _branch_at(time_ns: int, restores: Sequence[Restore]) -> int:
+    return sum(restore.restored_ns < time_ns for restore in restores)
