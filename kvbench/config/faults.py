@@ -1,38 +1,55 @@
 """``[[faults]]`` and ``[client]`` of a workload: every key, and what the tables become."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from kvbench.config.source import nearest
 from kvbench.config.table import Key, KeyTable, Table
-from kvbench.faults.plan import ALL, EMPTY, HAND_OVER, KILL, MAJORITY, MEMBER, SAME, SLOW, STOP, WHAT, WHOM, Fault
+from kvbench.faults.action import ALL, MAJORITY, MEMBER, Action, Option, OptionError
+from kvbench.faults.catalog import ACTIONS
+from kvbench.faults.plan import Fault
 from kvbench.load.plan import NEXT_MEMBER, RETRIES, SAME_MEMBER, Phase, Rules
 
 WHOLE, NUMBER, TEXT = "whole number", "number", "text"
 
-FAULT: KeyTable = {
-    "at_s": Key(NUMBER, "When it begins, counted from the start of its phase. The second before it is what the rate"
-                " afterwards is compared with.", None, "s", 1, 1e6, default_said="required", example=10),
-    "for_s": Key(NUMBER, "For how long: then a killed or stopped member starts again, a paused one goes on. 0: until"
-                 " the phase ends.", 0.0, "s", 0, 1e6),
-    "every_s": Key(NUMBER, "It happens again so long after it began, and so on until the phase ends. 0: once.", 0.0,
-                   "s", 0, 1e6),
-    "what": Key(
-        TEXT, "`kill`: ended at once. `stop`: told to end, as for maintenance. `pause`: stands still, its connections"
-        " open. `slow`: stands still for moments. `hand-over`: the leader lets another member lead.", KILL,
-        choices=WHAT,
-    ),
+_TYPES = {bool: "true or false", int: WHOLE, float: NUMBER, str: TEXT}
+
+
+def _key(option: Option) -> Key:
+    kind = _TYPES[type(option.default)]
+    return Key(kind, option.meaning, option.default, option.unit, option.least, option.most, option.choices)
+
+
+def _action_keys() -> KeyTable:
+    """The keys of all actions, for the manual. Several actions may give one key different meanings."""
+    users: dict[str, dict[Option, list[str]]] = {}
+    for action in ACTIONS.values():
+        for name, option in action.options().items():
+            users.setdefault(name, {}).setdefault(option, []).append(f"`{action.name}`")
+    return {
+        name: replace(
+            _key(next(iter(options))),
+            meaning=" ".join(f"{', '.join(actions)}: {option.meaning}" for option, actions in options.items()),
+        )
+        for name, options in users.items()
+    }
+
+
+_COMMON: KeyTable = {
+    "at_s": Key(NUMBER, "When it begins, counted from the start of its phase. The rate afterwards is compared with the"
+                " rate before.", None, "s", 1, 1e6, default_said="required", example=10),
+    "for_s": Key(NUMBER, "How long it lasts before it is undone. 0: until the phase ends.", 0.0, "s", 0, 1e6),
+    "every_s": Key(NUMBER, "Repeat it at this period until the phase ends. 0: once.", 0.0, "s", 0, 1e6),
+    "what": Key(TEXT, " ".join(f"`{name}`: {action.summary}" for name, action in ACTIONS.items()), "kill",
+                choices=tuple(ACTIONS)),
     "whom": Key(
-        TEXT, "`leader`, `follower`, `member 2`, `majority`, `all`, or `random` as the seed has it. Leaders are looked"
-        " up when the fault begins.", "leader",
+        TEXT, "`leader`, `follower`, `member 2`, `majority`, `all`, or `random` (by the seed). The leader is looked up"
+        " when the fault begins. Actions on the whole cluster default to `all`.", "leader",
     ),
     "phase": Key(TEXT, "Which phase it is in.", None, default_said="the last measured one", example="measure"),
-    "folder": Key(
-        TEXT, "`kill`, `stop`: with which data the member starts again. `empty`: none; the other members fill it.",
-        SAME, choices=(SAME, EMPTY),
-    ),
-    "share": Key(NUMBER, "`slow`: share of the time for which the member stands still.", 0.5, "", 0.05, 0.95),
 }  # fmt: skip
+FAULT: KeyTable = {**_COMMON, **_action_keys()}
 
 TIMES_MAX = 10_000
 """How often a fault may happen in one phase."""
@@ -72,27 +89,27 @@ def faults_of(top: Table, phases: Sequence[Phase]) -> tuple[Fault, ...]:
     found = [(_fault(table, phases), table) for table in tables]
     for place, (fault, table) in enumerate(found):
         for other, _ in found[:place]:
-            if fault.phase == other.phase and fault.may_meet(other):
+            if fault.phase == other.phase and fault.may_conflict(other):
                 until = f"until {other.until_s:g} s" if other.for_s else "until the phase ends"
                 table.fail(
                     "at_s", f'is {fault.at_s:g}, while the fault "{other.title}" lasts from {other.at_s:g} s {until}:'
                     " both may mean the same member, and one would undo the other",
                 )  # fmt: skip
-    return tuple(sorted((fault for fault, _ in found), key=lambda fault: fault.at_s))
+    names = [phase.name for phase in phases]
+    return tuple(sorted((fault for fault, _ in found), key=lambda fault: (names.index(fault.phase), fault.at_s)))
 
 
 def _fault(table: Table, phases: Sequence[Phase]) -> Fault:
     phase = _phase(table, phases)
-    whom, member = _whom(table)
+    action = _action(table)
+    whom, member = _whom(table, action)
     fault = Fault(
         phase=phase.name,
         at_s=table.number("at_s") if "at_s" in table.values else table.fail("at_s", "is missing: when is it to begin?"),
-        what=table.text("what"),
+        action=action,
         whom=whom,
         member=member,
         for_s=table.number("for_s"),
-        folder=table.text("folder"),
-        share=table.number("share"),
         every_s=table.number("every_s"),
     )
     if phase.arrival == "closed":
@@ -103,25 +120,39 @@ def _fault(table: Table, phases: Sequence[Phase]) -> Fault:
     end_s = phase.duration_s or float("inf")
     if fault.at_s >= end_s:
         table.fail("at_s", f'is {fault.at_s:g}, and the phase "{phase.name}" is over after {end_s:g} s')
-    if fault.what == HAND_OVER and (fault.for_s or whom != "leader"):
-        table.fail("for_s" if fault.for_s else "whom", "means nothing with hand-over: the leader hands over, for good")
-    if whom in (ALL, MAJORITY) and fault.takes_down and min(fault.until_s, end_s) >= end_s:
+    if fault.for_s and not action.lasts:
+        table.fail("for_s", f"means nothing with {action.name}, which is not undone")
+    if whom in (ALL, MAJORITY) and action.takes_down and min(fault.until_s, end_s) >= end_s:
         table.fail(
             "for_s", f"is {fault.for_s:g}, so that {fault.title} would leave no way back: nothing could be written"
             " until the phase ends. Set a time after which they return",
         )  # fmt: skip
     if fault.every_s:
         _check_repeated(table, fault, end_s)
-    if fault.folder == EMPTY and (fault.what not in (KILL, STOP) or whom in (ALL, MAJORITY) or not fault.for_s):
-        table.fail("folder", 'can be "empty" for one member that is killed or stopped for a time (for_s)')
-    if "share" in table.values and fault.what != SLOW:
-        table.fail("share", f'means nothing with "{fault.what}"; "{SLOW}" uses it')
+    try:
+        action.validate(whom, fault.for_s)
+    except OptionError as error:
+        table.fail(error.key, error.problem)
     return fault
+
+
+def _action(table: Table) -> Action:
+    """The action that ``what`` names, with its options."""
+    action = ACTIONS[table.text("what")]
+    options = action.options()
+    for name in table.values:
+        if name not in options and name not in _COMMON:
+            users = [f'"{other.name}"' for other in ACTIONS.values() if name in other.options()]
+            verb = "uses" if len(users) == 1 else "use"
+            table.fail(name, f'means nothing with "{action.name}"; {" and ".join(users)} {verb} it')
+    own = replace(table, keys={name: _key(option) for name, option in options.items()})
+    read: dict[type, Callable[[str], object]] = {bool: own.flag, int: own.integer, float: own.number, str: own.text}
+    return action(**{name: read[type(option.default)](name) for name, option in options.items()})
 
 
 def _check_repeated(table: Table, fault: Fault, end_s: float) -> None:
     """Refuse a fault that would begin again before it was undone, or too often."""
-    if fault.what != HAND_OVER and not 0 < fault.for_s < fault.every_s:
+    if fault.action.lasts and not 0 < fault.for_s < fault.every_s:
         table.fail("every_s", f"is {fault.every_s:g}: set for_s above 0 and below that, so that it is undone first")
     if end_s == float("inf"):
         table.fail("every_s", f'needs an end: give the phase "{fault.phase}" a duration_s')
@@ -140,13 +171,15 @@ def _phase(table: Table, phases: Sequence[Phase]) -> Phase:
     return found
 
 
-def _whom(table: Table) -> tuple[str, int]:
+def _whom(table: Table, action: Action) -> tuple[str, int]:
     """(whom, which member): ``member 2``, ``m2`` and ``2`` are the same."""
-    value = table.values.get("whom", FAULT["whom"].default)
+    value = table.values.get("whom", action.whom[0])
     text = str(value).strip().lower()
     numbered = re.fullmatch(r"(?:member|m)?\s*(\d+)", text)
-    if numbered and int(numbered.group(1)) > 0:
+    if numbered and int(numbered.group(1)) > 0 and MEMBER in action.whom:
         return MEMBER, int(numbered.group(1))
-    if text not in WHOM:
-        table.fail("whom", f'cannot be "{value}"{nearest(text, (*WHOM, "member 2"))}')
+    choices = ["member 2" if whom == MEMBER else whom for whom in action.whom]
+    if text not in choices:
+        limited = "" if action.whom == Action.whom else f' with "{action.name}"'
+        table.fail("whom", f'cannot be "{value}"{limited}{nearest(text, choices)}')
     return text, 0

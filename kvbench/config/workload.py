@@ -124,10 +124,7 @@ def effective(workload: Workload) -> dict[str, Any]:
     if workload.plan.rules != Rules():
         plan["rules"] = rules
     if workload.faults:
-        plan["faults"] = [
-            {key: value for key, value in asdict(fault).items() if key != "every_s" or value}
-            for fault in workload.faults
-        ]
+        plan["faults"] = [fault.describe() for fault in sorted(workload.faults, key=lambda fault: fault.at_s)]
     if not workload.plan.check:
         # Results of versions without this key stay comparable.
         plan.pop("check")

@@ -1,13 +1,14 @@
 """A run's faults and marks: carried out or taken in while a phase goes on, with what clients see of them."""
 
-import time
+import itertools
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from kvbench.artifact import schema, timeline
 from kvbench.artifact.writer import Writer
-from kvbench.faults.breaking import Breaker
+from kvbench.faults.injection import Testbed
 from kvbench.faults.marks import Inbox
 from kvbench.faults.plan import Fault
 from kvbench.faults.schedule import Schedule
@@ -39,9 +40,10 @@ class During:
     seed: int
     warnings: list[str] = field(default_factory=list)
     _phase: Phase | None = None
-    _schedule: Schedule | None = None
-    _done: int = 0
-    """Faults of earlier phases."""
+    schedule: Schedule | None = None
+    """The current phase's faults; None between phases, and on a cluster that kvbench did not start."""
+    _numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
+    _pids: dict[str, int | None] = field(default_factory=dict)
     _kept: deque[Seen] = field(default_factory=deque)
     _is_headed: bool = False
     _written_to: int = -1
@@ -55,16 +57,24 @@ class During:
         self.inbox.take()
         own = [each for fault in self.faults if fault.phase == phase.name for each in fault.times(phase.duration_s)]
         own.sort(key=lambda fault: fault.at_s)
-        if own and isinstance(self.target, LocalCluster):
-            breaker = Breaker(self.target, self.seed)
-            self._schedule = Schedule(
-                breaker, own, self._done + 1, time.monotonic_ns(), self._tell, self.engine.note_members,
-                self.sampler.restarted,
-            )  # fmt: skip
-            self._done += len(own)
-            self._schedule.start()
+        self._pids = {member.name: member.pid for member in self.target.members}
+        if self.testbed is not None:
+            self.schedule = Schedule(self.testbed, own, self._numbers, self.engine.note_members)
 
-    def _tell(self, kind: str, **fields: object) -> None:
+    @cached_property
+    def testbed(self) -> Testbed | None:
+        """What faults act on; None if kvbench did not start the servers."""
+        if not isinstance(self.target, LocalCluster):
+            return None
+        return Testbed(self.target, self.target, self.writer.folder, self.seed, self._event)
+
+    def _follow_restarts(self) -> None:
+        for member in list(self.target.members):
+            if member.pid is not None and self._pids.setdefault(member.name, member.pid) != member.pid:
+                self._pids[member.name] = member.pid
+                self.sampler.restarted(member.name, member.pid)
+
+    def _event(self, kind: str, **fields: object) -> None:
         self._happened = True
         self.writer.event(kind, **fields)
 
@@ -72,8 +82,9 @@ class During:
         """Ten times a second: take marks in, and keep or write what clients saw."""
         if self._phase is None:
             return
+        self._follow_restarts()
         for mark in self.inbox.take():
-            self._tell(schema.MARK, t_ns=mark.t_ns, what=mark.what, phase=self._phase.name, key=mark.key)
+            self._event(schema.MARK, t_ns=mark.t_ns, what=mark.what, phase=self._phase.name, key=mark.key)
         rows = self.engine.seen()
         if not len(rows):
             return
@@ -99,12 +110,15 @@ class During:
     @property
     def is_under_way(self) -> bool:
         """Whether a member is broken now."""
-        return self._schedule is not None and self._schedule.is_under_way
+        return self.schedule is not None and bool(self.schedule.active)
 
     @property
     def failure(self) -> TargetError | None:
         """Why a member could not be broken, or started again."""
-        return None if self._schedule is None else self._schedule.failure
+        failure = None if self.schedule is None else self.schedule.failure
+        if failure is None or isinstance(failure, TargetError):
+            return failure
+        raise failure
 
     def finish(self, go_on: bool) -> None:
         """The phase is over: undo what is still broken. ``go_on``: and wait until all members serve again.
@@ -112,19 +126,20 @@ class During:
         Raises TargetError when one does not come back.
         """
         self.look()
-        schedule, self._schedule, self._phase = self._schedule, None, None
+        schedule, self.schedule, self._phase = self.schedule, None, None
         if schedule is None:
             return
-        schedule.end(start=go_on)
+        schedule.end(abort=not go_on)
+        self._follow_restarts()
         self.warnings += schedule.missed
         if go_on and schedule.failure is not None:
             raise schedule.failure
-        if go_on and isinstance(self.target, LocalCluster):
+        if go_on and schedule.has_injected and isinstance(self.target, LocalCluster):
             self.target.wait_until_whole()
 
     def close(self) -> None:
         """The run is over, however it ended."""
-        if self._schedule is not None:
-            self._schedule.end(start=False)
-            self._schedule = None
+        if self.schedule is not None:
+            self.schedule.end(abort=True)
+            self.schedule = None
         self.inbox.close()

@@ -1,110 +1,142 @@
-"""The faults of one phase, each begun and undone at its time, from a thread of their own."""
+"""The faults of one phase: each starts at its time, or on request, and runs in a thread of its own."""
 
+import math
+import random
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple
 
+from kvbench.admin.contract import AdminError
 from kvbench.artifact import schema
-from kvbench.faults.breaking import Breaker, Broken
-from kvbench.faults.plan import HAND_OVER, Fault
+from kvbench.faults.injection import Injection, Testbed
+from kvbench.faults.plan import Fault
+from kvbench.faults.selection import label_of, select_members
 from kvbench.targets.running import TargetError
 
 LOOK_AHEAD_S = 0.3
-"""The members that a fault meets are looked up so long before it."""
-Tell = Callable[..., None]
-"""(kind, fields): writes an event."""
+"""A fault's members are selected this long before it is due."""
 
 
-class Schedule(threading.Thread):
-    """Breaks and mends members until the phase ends.
+class NotInjectedError(Exception):
+    """A fault could not start. The message says why."""
 
-    ``about_to_break`` is called right before members are broken, ``restarted`` with name and process id of a member
-    that was started again, ``tell`` with what happens, as events.
-    """
+
+class Active(NamedTuple):
+    """A fault that has not been undone yet."""
+
+    fault: Fault
+    injection: Injection
+    thread: threading.Thread
+
+
+class Schedule:
+    """Injects faults from its creation until ``end``. Any thread may call its methods."""
 
     def __init__(
-        self,
-        breaker: Breaker,
-        faults: Sequence[Fault],
-        first_number: int,
-        start_ns: int,
-        tell: Tell,
-        about_to_break: Callable[[], None],
-        restarted: Callable[[str, int], None],
+        self, testbed: Testbed, faults: Sequence[Fault], numbers: Iterator[int], before_each: Callable[[], None]
     ) -> None:
-        super().__init__(name="faults", daemon=True)
-        self._breaker, self._start_ns = breaker, start_ns
-        self._left = [(fault, first_number + place) for place, fault in enumerate(faults)]
-        self._tell, self._about_to_break, self._restarted = tell, about_to_break, restarted
+        self._testbed, self._numbers, self._before_each = testbed, numbers, before_each
+        self._start = time.monotonic()
+        self._active: dict[int, Active] = {}
+        self._lock = threading.Lock()
         self._ended = threading.Event()
-        self.failure: TargetError | None = None
-        """Why a member could not be broken or started again."""
+        self.failure: Exception | None = None
+        """The first error that an action raised."""
+        self.has_injected = False
         self.missed: list[str] = []
-        """Faults that did not come about, with the reason."""
-
-    def run(self) -> None:
-        """One thing after the other, as they are due."""
-        try:
-            while not self._ended.is_set():
-                begins_s = self._left[0][0].at_s if self._left else float("inf")
-                ends = [(each.fault.until_s, number) for number, each in self._breaker.broken.items()]
-                ends_s, number = min(ends, default=(float("inf"), 0))
-                if min(begins_s, ends_s) == float("inf"):
-                    return
-                if begins_s < ends_s:
-                    self._begin(*self._left.pop(0))
-                elif self._wait_until(ends_s):
-                    self._mend(number, start=True)
-        except TargetError as error:
-            self.failure = error
+        """Planned faults that did not happen, with the reason."""
+        self._timer = threading.Thread(target=self._follow_plan, args=(faults,), name="faults", daemon=True)
+        self._timer.start()
 
     @property
-    def is_under_way(self) -> bool:
-        """Whether a member is broken now."""
-        return bool(self._breaker.broken)
+    def elapsed_s(self) -> float:
+        """Time since the phase began."""
+        return time.monotonic() - self._start
 
-    def _wait_until(self, at_s: float) -> bool:
-        """Sleep until so long after the phase's start. Returns whether the phase still goes on."""
-        left_s = at_s - (time.monotonic_ns() - self._start_ns) / 1e9
-        return not self._ended.wait(max(0.0, left_s))
+    @property
+    def active(self) -> list[Active]:
+        """The faults in progress. ``injection.release()`` undoes one early."""
+        return list(self._active.values())
 
-    def _begin(self, fault: Fault, number: int) -> None:
-        if not self._wait_until(fault.at_s - LOOK_AHEAD_S):
-            self.missed.append(f"{fault.title} at {fault.at_s:g} s: the phase was over before")
-            return
-        members = self._breaker.choose(fault, number, self._ended.is_set)
-        if not members:
-            if not self._ended.is_set():
-                self.missed.append(f"{fault.title} at {fault.at_s:g} s: there was no such member then")
-            return
-        if self._wait_until(fault.at_s):
-            self._about_to_break()
-            self._breaker.begin(fault, number, members, self._begun)
-            if fault.what == HAND_OVER:
-                self._tell(schema.FAULT_FINISHED, fault=number, what=fault.title)
+    def inject(self, fault: Fault) -> Active:
+        """Start an unplanned fault now, whatever its ``at_s``. Raises NotInjectedError."""
+        return self._launch(replace(fault, at_s=self.elapsed_s))
 
-    def _begun(self, broken: Broken) -> None:
-        names = [self._breaker.name_of(member) for member in broken.members]
-        self._tell(
-            schema.FAULT_STARTED, t_ns=broken.t_ns, fault=broken.number, what=broken.what, title=broken.fault.title,
-            members=names, phase=broken.fault.phase, repeated=bool(broken.fault.every_s),
-        )  # fmt: skip
+    def end(self, abort: bool) -> None:
+        """Undo all faults and wait for that. With ``abort``, members that are down are not restarted."""
+        with self._lock:
+            self._ended.set()
+        for each in self.active:
+            each.injection.release(abort)
+        for each in self.active:
+            each.thread.join()
+        self._timer.join()
 
-    def _mend(self, number: int, start: bool) -> None:
-        broken = self._breaker.mend(number, start)
-        for name, pid in broken.pids.items():
-            self._restarted(name, pid)
-        self._tell(schema.FAULT_FINISHED, fault=number, what=broken.what)
-
-    def end(self, start: bool) -> None:
-        """The phase is over: undo what is still broken. ``start``: also start members that were ended."""
-        self._ended.set()
-        if self.ident is not None:
-            self.join()
-        for number in list(self._breaker.broken):
+    def _follow_plan(self, faults: Sequence[Fault]) -> None:
+        for fault in faults:
             try:
-                self._mend(number, start)
-            except TargetError as error:
-                self.failure = self.failure or error
-        self.missed += [f"{fault.title} at {fault.at_s:g} s: the phase was over before" for fault, _ in self._left]
-        self._left.clear()
+                self._sleep_until(fault.at_s - LOOK_AHEAD_S)
+                for earlier in self.active:
+                    if earlier.fault.until_s <= fault.at_s:
+                        earlier.thread.join()
+                self._launch(fault)
+            except NotInjectedError as error:
+                self.missed.append(f"{fault.title} at {fault.at_s:g} s: {error}")
+
+    def _sleep_until(self, at_s: float) -> None:
+        if self._ended.wait(max(0.0, at_s - self.elapsed_s)) or self.failure is not None:
+            raise NotInjectedError("the phase was over before")
+
+    def _launch(self, fault: Fault) -> Active:
+        cluster, number = self._testbed.cluster, next(self._numbers)
+        busy = {
+            member for each in self.active for member in each.injection.members
+            if each.fault.action.takes_down or each.fault.action.controls & fault.action.controls
+        }  # fmt: skip
+        free = [member for member in range(len(cluster.members)) if member not in busy]
+        members = select_members(fault, cluster, free, random.Random(f"{self._testbed.seed}/{number}"), self._ended)
+        self._sleep_until(fault.at_s)
+        if not members:
+            raise NotInjectedError("there was no such member then")
+        injection = Injection(
+            self._testbed, number, members, [member for member in free if member not in members],
+            label_of(fault, cluster, members), time.monotonic() + (fault.for_s or math.inf),
+            partial(self._record_start, fault),
+        )  # fmt: skip
+        thread = threading.Thread(target=self._run, args=(fault, injection), name=fault.action.name, daemon=True)
+        with self._lock:
+            self._require_free(fault, members)
+            active = self._active[number] = Active(fault, injection, thread)
+            self.has_injected = True
+            thread.start()
+        return active
+
+    def _require_free(self, fault: Fault, members: Sequence[int]) -> None:
+        if self._ended.is_set():
+            raise NotInjectedError("the phase was over before")
+        for each in self.active:
+            if each.fault.action.controls & fault.action.controls and set(members) & set(each.injection.members):
+                raise NotInjectedError(f'it would interfere with "{each.injection.label}"')
+
+    def _run(self, fault: Fault, injection: Injection) -> None:
+        try:
+            fault.action.run(injection)
+            if injection.has_begun:
+                details = injection.details | ({"outcome": injection.outcome} if injection.outcome else {})
+                self._testbed.event(schema.FAULT_FINISHED, fault=injection.number, what=injection.label, **details)
+        except AdminError as error:
+            self.failure = self.failure or TargetError(f"{injection.label}: {error.what}", error.remedy)
+        except Exception as error:  # The run's own thread raises it again.
+            self.failure = self.failure or error
+        finally:
+            del self._active[injection.number]
+
+    def _record_start(self, fault: Fault, injection: Injection) -> None:
+        self._before_each()
+        self._testbed.event(
+            schema.FAULT_STARTED, t_ns=time.monotonic_ns(), fault=injection.number, what=injection.label,
+            title=fault.title, members=injection.names, phase=fault.phase, repeated=bool(fault.every_s),
+        )  # fmt: skip

@@ -6,8 +6,12 @@ import pytest
 
 from kvbench.config.source import ConfigError
 from kvbench.config.workload import Workload, effective, load_workload
+from kvbench.faults.action import MEMBER
+from kvbench.faults.actions.hand_over import HandOver
+from kvbench.faults.actions.kill import EMPTY, Kill
+from kvbench.faults.actions.pause import Pause
 from kvbench.faults.checks import why_not
-from kvbench.faults.plan import EMPTY, MEMBER, Fault
+from kvbench.faults.plan import Fault
 from kvbench.load.plan import Rules
 from kvbench.targets.spec import parse_target
 
@@ -41,7 +45,7 @@ def load(tmp_path: Path, *faults: str, more: str = "") -> Workload:
 )  # fmt: skip
 def test_members_are_named_as_people_do(tmp_path: Path, typed: str, whom: str, member: int) -> None:
     (fault,) = load(tmp_path, f"at_s = 5\nfor_s = 2\nwhom = {typed}").faults
-    assert (fault.whom, fault.member, fault.phase, fault.what) == (whom, member, "measure", "kill")
+    assert (fault.whom, fault.member, fault.phase, fault.action.name) == (whom, member, "measure", "kill")
 
 
 def test_faults_are_in_the_order_of_their_time_and_in_the_manifest(tmp_path: Path) -> None:
@@ -99,7 +103,7 @@ def test_faults_that_would_undo_each_other_are_refused(
 
 
 def fault(**changes: object) -> Fault:
-    return Fault("measure", 5.0, **{"for_s": 5.0, **changes})  # type: ignore[arg-type]
+    return Fault("measure", 5.0, **{"action": Kill(), "for_s": 5.0, **changes})  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(
@@ -112,11 +116,11 @@ def fault(**changes: object) -> Fault:
         ("etcd", [fault(whom="follower")], "use etcd?members=3"),
         ("etcd", [fault(for_s=0.0)], "1 of 1 members would be gone with no way back"),
         ("etcd?members=3", [fault(for_s=0.0)], ""),
-        ("etcd?members=3", [fault(for_s=0.0), fault(for_s=0.0, what="pause")], "2 of 3 members would be gone"),
-        ("etcd?members=5", [fault(for_s=0.0), fault(for_s=0.0, what="pause")], ""),
-        ("zookeeper?members=3", [fault(what="hand-over", for_s=0.0)], "ZooKeeper cannot hand leadership over"),
-        ("raft?members=3", [fault(folder=EMPTY)], ""),
-        ("raft", [fault(folder=EMPTY)], "use raft?members=3"),
+        ("etcd?members=3", [fault(for_s=0.0), fault(for_s=0.0, action=Pause())], "2 of 3 members would be gone"),
+        ("etcd?members=5", [fault(for_s=0.0), fault(for_s=0.0, action=Pause())], ""),
+        ("zookeeper?members=3", [fault(action=HandOver(), for_s=0.0)], "it works on etcd and raft"),
+        ("raft?members=3", [fault(action=Kill(EMPTY))], ""),
+        ("raft", [fault(action=Kill(EMPTY))], "use raft?members=3"),
     ],
 )  # fmt: skip
 def test_what_a_target_cannot_meet_is_said_with_the_way_out(target: str, faults: list[Fault], said: str) -> None:

@@ -1,0 +1,1 @@
+"""The actions that a fault can take, one module for each. ``faults.catalog`` lists them."""
