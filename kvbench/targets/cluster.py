@@ -3,6 +3,7 @@
 import re
 import shutil
 import signal
+import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
@@ -71,11 +72,14 @@ class LocalCluster(ABC):
         self._data_folders: list[Path] = []
         self._away: set[int] = set()
         """Positions of members that were ended on purpose, and are to come back."""
+        self._membership = threading.Lock()
+        """Held while positions change, since another thread looks for dead members."""
+        self._next_index = spec.members
         self._memory_kills = machine.out_of_memory_kills()
 
     @abstractmethod
     def prepare(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
-        """Write what the member needs into its data folder, which exists and is empty; return its command."""
+        """Write what the member needs into its data folder, keeping any data there; return its command."""
 
     def working_folder(self, plan: MemberPlan) -> Path:
         """Where the member's process runs: what it writes without being told where is removed with its data."""
@@ -135,11 +139,12 @@ class LocalCluster(ABC):
 
     def dead_members(self) -> list[Member]:
         """Members whose process has ended by itself."""
-        return [
-            member
-            for place, (member, process) in enumerate(zip(self.members, self._processes, strict=False))
-            if place not in self._away and process.exit_code() is not None
-        ]
+        with self._membership:
+            return [
+                member
+                for place, (member, process) in enumerate(zip(self.members, self._processes, strict=False))
+                if place not in self._away and process.exit_code() is not None
+            ]
 
     # -- one member at a time, while the others serve -------------------------------------------------------------
 
@@ -166,17 +171,60 @@ class LocalCluster(ABC):
 
         ``fill`` puts into that folder what the member must know all the same.
         """
-        plan, command = self._plans[place], self._processes[place].command
+        plan, command = self._plans[place], self.members[place].command
         if empty:
             shutil.rmtree(plan.data_folder)
             plan.data_folder.mkdir()
             command = self.prepare_anew(plan, self._plans)
             if fill is not None:
                 fill(plan.data_folder)
-        self._processes[place] = process = ServerProcess(command, plan.log_path, self.spec.cpus, plan.data_folder)
-        self.members[place] = replace(self.members[place], pid=process.pid)
+        process = ServerProcess(command, plan.log_path, self.spec.cpus, plan.data_folder)
+        self._processes[place : place + 1] = [process]  # An added member has had none.
+        self.members[place] = replace(self.members[place], pid=process.pid, command=command)
         self._away.discard(place)
         return process.pid
+
+    def use_server(self, server: FoundServer) -> None:
+        """Switch to another version. Each member runs it after ``reconfigure_member`` and a restart."""
+        self.server, self.version, self.settings = server, server.version, settings_of(self.spec, server.version)
+
+    def reconfigure_member(self, place: int, flags: Sequence[str] = ()) -> None:
+        """Give a stopped member the current program and member list, and extra ``flags``."""
+        command = (*self.prepare(self._plans[place], self._plans), *flags)
+        self.members[place] = replace(self.members[place], command=command)
+
+    def erase_member(self, place: int) -> None:
+        """Reset a stopped member's folder to that of a new cluster."""
+        shutil.rmtree(self._plans[place].data_folder)
+        self._plans[place].data_folder.mkdir()
+        self.reconfigure_member(place)
+
+    def add_member(self, flags: Sequence[str] = ()) -> int:
+        """Prepare one more member, under a name that was never used. Returns its position for ``start_member``."""
+        name = f"m{self._next_index + 1}"
+        client, *peers = free_ports(1 + self.peer_ports_each)
+        plan = MemberPlan(self._next_index, name, client, tuple(peers), self.folder / name, self.folder / f"{name}.log")
+        self._next_index += 1
+        self._make_data_folder(plan)
+        self._plans.append(plan)
+        command = (*self.prepare(plan, self._plans), *flags)
+        self.members.append(Member(name, plan.address, None, plan.data_folder, plan.log_path, command, plan.address))
+        return len(self.members) - 1
+
+    def remove_member(self, place: int) -> None:
+        """Forget a member that was ended. Those after it move up one position."""
+        with self._membership:
+            del self._plans[place], self._processes[place], self.members[place]
+            self._away = {each - (each > place) for each in self._away - {place}}
+
+    def scratch_folder(self, name: str) -> Path:
+        """A folder beside the members' data that is removed, or kept, along with it."""
+        folder = self.folder / name
+        if folder not in self._data_folders:
+            guard().watch_folder(folder)
+            self._data_folders.append(folder)
+            folder.mkdir()
+        return folder
 
     def prepare_anew(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """As ``prepare``, for a member that has lost its data while the cluster lives."""

@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import subprocess
+import threading
 from collections import deque
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -34,12 +35,13 @@ def run_command(
     folder: Path,
     progress: Progress = silent,
     environment: Mapping[str, str] | None = None,
+    timeout_s: float = threading.TIMEOUT_MAX,
 ) -> list[str]:
     """Run ``command`` in ``folder`` and return its output (both streams) as lines.
 
     ``what`` names the step in an error; every line is passed on to ``progress``. The command has a process group of
     its own, which is killed when this function is left by an exception (Ctrl-C, for one) and when kvbench is killed.
-    Raises TargetError with the last lines of the output when the command cannot start or fails.
+    Raises TargetError with the last lines of the output when the command cannot start, fails or times out.
     """
     overseer = guard()
     overseer.start()
@@ -60,7 +62,16 @@ def run_command(
     overseer.watch_process(process.pid)
     lines: list[str] = []
     tail: deque[str] = deque(maxlen=TAIL_LINES)
+    expired = threading.Event()
+
+    def expire() -> None:
+        expired.set()
+        _kill_group(process)
+
+    timer = threading.Timer(timeout_s, expire)
+    timer.daemon = True
     try:
+        timer.start()
         assert process.stdout is not None
         with process.stdout:
             for raw in process.stdout:
@@ -74,7 +85,10 @@ def run_command(
         _kill_group(process)
         raise
     finally:
+        timer.cancel()
         overseer.forget_process(process.pid)
+    if expired.is_set():
+        raise TargetError(f"{what} timed out after {timeout_s:g} s", remedy, "\n".join(tail))
     if code != 0:
         raise TargetError(f"{what} failed: `{' '.join(command)}` ended with {_ended(code)}", remedy, "\n".join(tail))
     return lines

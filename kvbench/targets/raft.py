@@ -31,6 +31,11 @@ def built_in(version: str) -> FoundServer:
     return FoundServer("raft", __version__, SOURCE, (Path(sys.executable),))
 
 
+def program_of(server: FoundServer) -> tuple[str, ...]:
+    """The ``kvbench`` command of a server: this one, or that of another installation."""
+    return (sys.executable, "-m", "kvbench") if server.source == SOURCE else (str(server.path),)
+
+
 class LocalRaft(EtcdApiCluster):
     """One or more members of the built-in store on loopback."""
 
@@ -45,18 +50,18 @@ class LocalRaft(EtcdApiCluster):
         """Everything is on the command line."""
         snapshots, fsync = self.settings
         command = [
-            sys.executable, "-m", "kvbench", "serve",
+            *program_of(self.server), "serve",
             f"--data-dir={plan.data_folder / DATA}",
             f"--listen={plan.address}",
             f"--quota={self.spec.quota_bytes}B",
             f"--heartbeat-interval={self.spec.heartbeat_ms}",
             f"--election-timeout={self.spec.election_ms}",
+            f"--cluster-token={self.token}",
             *snapshots.flags,
             *fsync.flags,
         ]  # fmt: skip
         if len(plans) > 1:
             command += [f"--member={plan.index + 1}", f"--peers={','.join(one.address for one in plans)}"]
-            command.append(f"--cluster-token={self.token}")
         return tuple(command)
 
     def not_ready_because(self) -> str:

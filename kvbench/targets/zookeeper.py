@@ -72,8 +72,8 @@ class LocalZookeeper(LocalCluster):
     def prepare(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """Write zoo.cfg, myid and the log configurations; flags go on the command line, where the manifest has them."""
         data, configuration = plan.data_folder / "data", plan.data_folder / "conf"
-        data.mkdir()
-        configuration.mkdir()
+        data.mkdir(exist_ok=True)
+        configuration.mkdir(exist_ok=True)
         self._configurations[plan.name] = _zoo_cfg(plan, plans, self.spec)
         files = {
             data / "myid": f"{plan.index + 1}\n",
