@@ -9,6 +9,7 @@ from pathlib import Path
 from kvbench.cli import main as kvbench
 from kvbench.jit import JIT_ENABLED, cache
 from kvbench.jit.ahead import LOAD_ENGINE, STORE, Compiler
+from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets.found import FoundServer
 
 SETTINGS = (
@@ -23,7 +24,7 @@ SETTINGS = (
 
 def targets(found: Sequence[FoundServer]) -> tuple[str, ...]:
     """What to compare: the built-in store and each kind found; without any, the store with and without fsync."""
-    kinds = tuple(dict.fromkeys(server.kind for server in found if server.kind in ("etcd", "zookeeper")))
+    kinds = tuple(dict.fromkeys(server.kind for server in found if server.kind in EXTERNAL_STORES))
     return ("raft", *kinds) if kinds else ("raft", "raft?fsync=off")
 
 

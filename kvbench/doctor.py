@@ -17,6 +17,7 @@ import psutil
 
 from kvbench.cache_folder import cache_folder
 from kvbench.measure import cgroups, machine
+from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets.found import find_all
 from kvbench.targets.jars import find_java
 from kvbench.targets.servers import install_remedy
@@ -260,7 +261,7 @@ def measure_sync(folder: Path, count: int = SYNC_COUNT, seconds: float = SYNC_SE
 def servers() -> list[Finding]:
     """Which servers could be started here."""
     found = []
-    for kind in ("etcd", "zookeeper"):
+    for kind in EXTERNAL_STORES:
         versions = list(dict.fromkeys(server.version for server in find_all(kind)))
         if not versions:
             found.append(Finding(kind, WARN, "none found", install_remedy(kind)))

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
+from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets.cache import Progress
 from kvbench.targets.found import FoundServer, find_all
 from kvbench.targets.running import TargetError
@@ -12,17 +13,16 @@ WISHES = {"etcd": ("3.7.3", "3.5.1"), "zookeeper": ("3.9.5", "3.8.0"), "etcdctl"
 QUICK_WISHES = {"etcd": ("3.4.23", "3.5.1", "3.7.3"), "zookeeper": ("3.9.5", "3.8.0")}
 """Those that are there soonest, best first: building etcd takes minutes, downloading it seconds. Debian's 3.4.23 comes
 before the newer 3.5.1, which can corrupt data when it is killed."""
-SERVERS = ("etcd", "zookeeper")
 
 
 def install_quickly(progress: Progress) -> list[FoundServer]:
     """Whatever version of each server is there, else the one that is there soonest. Raises as ``install_available``."""
-    missing = [kind for kind in SERVERS if not find_all(kind)]
-    return install_available(progress, SERVERS, {kind: QUICK_WISHES[kind] for kind in missing})
+    missing = [kind for kind in EXTERNAL_STORES if not find_all(kind)]
+    return install_available(progress, EXTERNAL_STORES, {kind: QUICK_WISHES[kind] for kind in missing})
 
 
 def install_available(
-    progress: Progress, kinds: Sequence[str] = SERVERS, wishes: Mapping[str, Sequence[str]] = WISHES
+    progress: Progress, kinds: Sequence[str] = EXTERNAL_STORES, wishes: Mapping[str, Sequence[str]] = WISHES
 ) -> list[FoundServer]:
     """Get the best version of each kind that works here; a kind that this machine already has at that version is left
     as it is. Returns the newest one of each kind; raises TargetError only when there is none at all.

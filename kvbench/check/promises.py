@@ -17,6 +17,7 @@ from kvbench.check.ranges import check_ranges, is_range
 from kvbench.check.registers import check_registers, split
 from kvbench.check.revisions import check_order, check_revisions, placed_writes
 from kvbench.ops.history import ABSENT, CAS, DELETE, OK, OLD_READ, READ, WRITE
+from kvbench.store_kinds import store_kind
 
 History = npt.NDArray[np.void]
 LAST_LOOK = -1
@@ -45,12 +46,11 @@ def judge(history: History, kind: str, fanout: int | None = None, is_complete: b
     """
     every = history["act"] <= OLD_READ
     is_operation = every & ~is_range(history)
-    if kind == "zookeeper":
+    store = store_kind(kind)
+    if not store.linearizable_reads:
         history = history.copy()
         history["act"][(history["act"] == READ) & ~is_last_look(history)] = OLD_READ
-        violations = check_notifications(history, is_complete)
-    else:
-        violations = check_events(history, is_complete)
+    violations = (check_events if store.watches_carry_revisions else check_notifications)(history, is_complete)
     fresh = np.flatnonzero(is_operation & needs_checking(history) & (history["act"] != OLD_READ))
     # Keys with deletes and compare-and-swaps are left to the revisions, whose order is one that explains them.
     sortable, _ = split(history, fresh, ABSENT)
@@ -58,7 +58,7 @@ def judge(history: History, kind: str, fanout: int | None = None, is_complete: b
     rows = np.flatnonzero(is_operation)
     violations += placed(rows, check_revisions(history[rows]))
     if is_range(history).any():
-        violations += [] if fanout is None else check_ranges(history, fanout, kind != "zookeeper")
+        violations += [] if fanout is None else check_ranges(history, fanout, not store.hierarchical)
         # What ranges tell of the order of things; the others were compared with each other above.
         rows = np.flatnonzero(every)
         ordered = placed(rows, check_order(history[rows], placed_writes(history[rows])))

@@ -7,6 +7,7 @@ from rich import box
 from rich.table import Table
 
 from kvbench.cli import consoles
+from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets.servers import install, install_remedy, list_servers
 
 
@@ -36,7 +37,7 @@ def list_found(as_json: bool) -> None:
     for each in found:
         if each.warning:
             print(f"{each.kind} {each.version}: {each.warning}")
-    for kind in ("etcd", "zookeeper"):
+    for kind in EXTERNAL_STORES:
         if not any(each.kind == kind for each in found):
             print(f"{kind}: none found; get one: {install_remedy(kind)}")
 

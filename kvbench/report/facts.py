@@ -9,6 +9,7 @@ from kvbench.compare import numbers
 from kvbench.ops.kinds import KIND_NAMES
 from kvbench.report.blocks import Card, Cell, Column, Table
 from kvbench.report.views import ReportView, TargetView, changed, number, table
+from kvbench.store_kinds import store_kind
 
 OWN_STORE = (
     "This store is kvbench's own, written by the makers of this benchmark: doubt its figures first. docs/store.md says "
@@ -110,7 +111,7 @@ def target_card(target: TargetView) -> Card:
         ("Cores", ", ".join(map(str, about.get("cpus") or ()))),
         ("Asked for as", str(about.get("text", ""))),
     ]
-    text = OWN_STORE if about.get("kind") == "raft" else ""
+    text = OWN_STORE if store_kind(about.get("kind", "")).built_in else ""
     return Card(target.place, target.label, tuple((name, value) for name, value in facts if value), text)
 
 

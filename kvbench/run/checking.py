@@ -148,7 +148,7 @@ class RunCheck:
         looks = [self.last.at_leases(numbers, 0.0)]
         if ttl_s <= TTL_AWAITED_S:
             looks.append(self.last.at_leases(numbers, ttl_s + GRACE_NS / 1e9 + 1.0))
-        if self.spec.kind != "zookeeper":
+        if not self.spec.store_kind.leases_are_sessions:
             # A lease takes the keys along that were written under it.
             theirs = np.unique(rows["key"][(rows["act"] == WRITE) & (rows["expected"] != 0)])
             if len(theirs):
@@ -159,7 +159,7 @@ class RunCheck:
     def ttl_s(self) -> float:
         """The time to live of leases, the shortest; ZooKeeper may grant less than was asked for."""
         asked = [float(each.ttl_s) for each in self.operations() if each.kind == Kind.LEASE_GRANT]
-        for share in self.engine.shares if self.spec.kind == "zookeeper" else ():
+        for share in self.engine.shares if self.spec.store_kind.leases_are_sessions else ():
             granted = share.clients.zookeeper.sessions["timeout_ms"]
             asked += (granted[granted > 0] / 1e3).tolist()
         return min(asked, default=0.0)
@@ -173,7 +173,7 @@ class RunCheck:
         """How many keys the directories have that ranges find; None: ranges are over something else."""
         fanout = self.plan.keys.fanout
         ranges = [operation for operation in self.operations() if operation.kind == Kind.RANGE]
-        if self.spec.kind == "zookeeper" or not ranges:
+        if self.spec.store_kind.hierarchical or not ranges:
             return fanout
         if fanout and all(operation.limit == 0 or operation.limit >= fanout for operation in ranges):
             return fanout
@@ -211,7 +211,7 @@ class RunCheck:
             run_phase(self.engine, QUIET)
             rows = self.engine.history.rows()
             before, events = events, int((rows["act"] == EVENT).sum())
-            if events == before and (self.spec.kind == "zookeeper" or not check_events(rows)):
+            if events == before and not (self.spec.store_kind.watches_carry_revisions and check_events(rows)):
                 return
 
 

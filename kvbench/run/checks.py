@@ -99,7 +99,7 @@ def check_engine(engine: str, processes: int, target: Target) -> None:
     """Refuse a target that the engine cannot reach. Raises ConfigError."""
     spec = target.spec
     if engine == "grpcio":
-        if spec.kind == "zookeeper":
+        if spec.store_kind.protocol != "etcd":
             raise ConfigError(f"--target {target.text}: the engine grpcio speaks to etcd only; leave --engine out")
         return
     if engine == CONTROL and (_uses_tls(spec) or (spec.user and spec.kind == "etcd")):
@@ -124,12 +124,12 @@ def check_plan(plan: Plan, target: Target) -> None:
     """Refuse a plan that this kind of target cannot carry out. Raises ConfigError."""
     mixes = [plan.operations, *(phase.operations for phase in plan.phases)]
     leases = any(operation.kind in LEASES for mix in mixes for operation in mix)
-    if target.spec.kind == "zookeeper" and leases and plan.clients != plan.connections:
+    if target.spec.store_kind.leases_are_sessions and leases and plan.clients != plan.connections:
         raise ConfigError(
             f"--target {target.text}: on ZooKeeper a lease is a session and a session is a connection: set"
             f" load.connections ({plan.connections:,}) equal to load.clients ({plan.clients:,})"
         )
-    if target.spec.kind == "zookeeper":
+    if target.spec.store_kind.hierarchical:
         check_path(plan.keys.prefix, target)
     if not target.spec.is_local and not plan.keys.prefix.endswith("/"):
         raise ConfigError(
@@ -242,7 +242,7 @@ def check_memory(request: RunRequest) -> list[str]:
     for target in request.targets:
         if not target.spec.is_local:
             continue
-        heap = (target.spec.heap_bytes or default_heap_bytes()) if _is_zookeeper(target.spec) else 0
+        heap = (target.spec.heap_bytes or default_heap_bytes()) if _has_heap(target.spec) else 0
         if needed * target.spec.members > free.available_bytes:
             limit = " (a control group's limit)" if free.limit_bytes else ""
             found.append(
@@ -257,9 +257,9 @@ def check_memory(request: RunRequest) -> list[str]:
     return found
 
 
-def _is_zookeeper(spec: TargetSpec) -> bool:
+def _has_heap(spec: TargetSpec) -> bool:
     """Whether it gets a heap from kvbench."""
-    return spec.kind == "zookeeper" and not spec.command
+    return spec.store_kind.runs_on_jvm and not spec.command
 
 
 def check_cpus(option: str, cpus: Sequence[int]) -> None:

@@ -10,7 +10,7 @@ from kvbench.load.plan import Plan
 from kvbench.run.request import Display
 from kvbench.targets.kubernetes import LocalKubernetes
 from kvbench.targets.running import RunningTarget
-from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec, store_kind
+from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec
 
 CONTROL = "control"
 """Places pods; the others send a workload's requests."""
@@ -30,7 +30,7 @@ def compile_kernels(name: str, targets: Sequence[TargetSpec], display: Display) 
         groups = []
     if MEMORY in kinds:
         groups.append(SCHEDULERS)
-    if any(store_kind(target) == "raft" and target.is_local for target in targets):
+    if any(target.store_kind.built_in and target.is_local for target in targets):
         groups.append(ahead.STORE)
     seconds = ahead.compile_ahead(groups, display.say)
     if seconds > ahead.SAY_AFTER_S:

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from kvbench.load.plan import Keys
+from kvbench.store_kinds import store_kind
 
 PARENT = "kvbench"
 """The znode below which keys lie that name none."""
@@ -17,7 +18,7 @@ def keys_on(kind: str, keys: Keys) -> Keys:
 
     A key that begins with "/" is the znode of that very name; the client puts a "/" before every other one.
     """
-    if kind != "zookeeper":
+    if not store_kind(kind).hierarchical:
         return keys
     if keys.prefix.startswith("/"):
         keys = replace(keys, prefix=keys.prefix[1:], size_bytes=keys.size_bytes - 1)

@@ -51,7 +51,7 @@ class LastLook:
 
     def at_keys(self, keys: npt.NDArray[np.int64]) -> list[History]:
         """What every key holds now: HISTORY records. ZooKeeper is asked at each member, etcd at any."""
-        groups = [[address] for address in self.addresses] if self.spec.kind == "zookeeper" else [self.addresses]
+        groups = [self.addresses] if self.spec.store_kind.linearizable_reads else [[each] for each in self.addresses]
         found = []
         for number, addresses in enumerate(groups):
             left = keys
@@ -135,7 +135,7 @@ class LastLook:
         """
         if len(self.addresses) == 1:
             return None
-        if self.spec.kind == "zookeeper":
+        if not self.spec.store_kind.has_content_hashes:
             every = np.concatenate(looks) if looks else np.zeros(0, HISTORY)
             different = np.unique(every[is_last_look(every)][["key", "value"]])["key"]
             keys = different[1:][different[1:] == different[:-1]]

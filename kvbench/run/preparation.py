@@ -2,6 +2,7 @@
 
 from kvbench.load.plan import Operation, Phase, Plan
 from kvbench.ops.kinds import Kind
+from kvbench.store_kinds import store_kind
 
 INSERTS_PER_PHASE = 100_000
 """Keys beyond the plan's count that directories are made for, for each phase that inserts until its time is over."""
@@ -27,7 +28,7 @@ def all_phases(plan: Plan, kind: str) -> tuple[Phase, ...]:
     """The plan's phases behind those that prepare for them on a target of ``kind``."""
     phases: list[Phase] = []
     directories = directories_needed(plan)
-    if kind == "zookeeper" and directories:
+    if store_kind(kind).hierarchical and directories:
         # Only ZooKeeper has directories: a znode cannot be created before its parent.
         making = (Operation(Kind.MAKE_PARENT, 1.0),)
         phases.append(Phase("parents", count=directories, measured=False, operations=making))

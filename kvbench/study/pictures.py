@@ -22,6 +22,7 @@ from kvbench.config.study_keys import LOAD_CURVE
 from kvbench.report import style
 from kvbench.report.views import COLOURS
 from kvbench.stats.verdict import POD
+from kvbench.store_kinds import store_kind
 from kvbench.study.findings import Findings
 from kvbench.study.plan import QUICK
 
@@ -39,7 +40,6 @@ TIMES = {"ms": 1e6, "µs": 1e3}
 LETTERS_ACROSS = 80
 """Letters of names below panels that have room in the whole width."""
 GROUPS_APART = 0.16
-STORES = {"etcd": "etcd", "zookeeper": "ZooKeeper", "raft": "built-in store"}
 
 
 def draw(findings: Findings) -> bytes:
@@ -189,7 +189,7 @@ def _values(findings: Findings, side: Side, metric: Metric) -> list[float]:
 def store_name(run: Artifact) -> str:
     """A run's store with its version."""
     target = run.manifest["target"]
-    return f"{STORES.get(target['kind'], target['kind'])} {target['version']}"
+    return f"{store_kind(target['kind']).title} {target['version']}"
 
 
 def over_time(findings: Findings) -> Drawing:

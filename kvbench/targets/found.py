@@ -10,13 +10,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets import jars
 from kvbench.targets.cache import version_folders
 from kvbench.targets.commands import ask
 from kvbench.targets.sources.wheel import installed_binaries
 from kvbench.targets.versions import known_data_bug, version_key
 
-KINDS = ("etcd", "zookeeper", "kubernetes", "etcdctl", "etcdutl", "etcd-benchmark")
+PROGRAMS = (*EXTERNAL_STORES, "kubernetes", "etcdctl", "etcdutl", "etcd-benchmark")
 GIVEN = "binary="
 DEBIAN_JARS = Path("/usr/share/java")
 _PROGRAM_NAMES = {
@@ -37,7 +38,7 @@ class FoundServer:
     """A server or tool that this machine has."""
 
     kind: str
-    """One of KINDS."""
+    """One of PROGRAMS."""
     version: str
     """As the program or jar itself says."""
     source: str

@@ -27,7 +27,7 @@ from kvbench.targets.kubernetes_api import Access, Caller
 from kvbench.targets.ports import LOOPBACK, free_ports
 from kvbench.targets.process import ServerProcess, tail_of
 from kvbench.targets.running import Member, TargetError
-from kvbench.targets.spec import TargetSpec, store_kind
+from kvbench.targets.spec import TargetSpec
 
 API_SERVER, SCHEDULER = "kube-apiserver", "kube-scheduler"
 START_TIMEOUT_S = 180.0
@@ -43,7 +43,7 @@ def store_of(spec: TargetSpec) -> TargetSpec:
     """The target that the API server keeps everything in."""
     version = spec.store.partition("@")[2]
     own = dict.fromkeys(("name", "binary", "build", "commit", "store", "config", "scheduling"), "")
-    return replace(spec, kind=store_kind(spec), version=version, **own)  # type: ignore[arg-type]
+    return replace(spec, kind=spec.store_kind.name, version=version, **own)  # type: ignore[arg-type]
 
 
 class LocalKubernetes:

@@ -21,6 +21,8 @@ from kvbench.targets.versions import has_unsafe_no_fsync
 from kvbench.targets.zookeeper import LocalZookeeper
 
 FIRST_START_TIMEOUT_S = 600.0
+CLUSTERS: dict[str, type[LocalCluster]] = {"etcd": LocalEtcd, "zookeeper": LocalZookeeper, "raft": LocalRaft}
+"""By kind of store."""
 
 
 def check_startable(spec: TargetSpec, progress: Progress = silent) -> FoundServer | None:
@@ -38,7 +40,7 @@ def check_startable(spec: TargetSpec, progress: Progress = silent) -> FoundServe
     if spec.binary:
         server = _given(spec, progress)
     else:
-        is_own = spec.kind in ("raft", MEMORY)
+        is_own = spec.store_kind.built_in or spec.kind == MEMORY
         server = built_in(spec.version) if is_own else find_server(spec.kind, spec.version)
     if spec.kind == "etcd" and not spec.fsync and not has_unsafe_no_fsync(server.version):
         raise TargetError(
@@ -76,7 +78,7 @@ def _given(spec: TargetSpec, progress: Progress) -> FoundServer:
     path = built.folder / Path(spec.binary).expanduser()
     server = found_at(spec.kind, path)
     if server is None:
-        what = "is no etcd that says its version" if spec.kind == "etcd" else "holds no ZooKeeper that says its version"
+        what = f"{'holds' if spec.store_kind.runs_on_jvm else 'is'} no {spec.store_kind.title} that says its version"
         raise TargetError(
             f"{path} {what if path.exists() else 'does not exist'}",
             "another program that speaks the protocol: command=... with {port} and {data}"
@@ -110,9 +112,8 @@ def start(
         plane = LocalKubernetes(spec, server, store, folder)
         plane.start(progress or silent)
         return plane
-    kinds: dict[str, type[LocalCluster]] = {"etcd": LocalEtcd, "zookeeper": LocalZookeeper, "raft": LocalRaft}
-    cluster = kinds[spec.kind](spec, server, folder)
-    if spec.kind == "raft":
+    cluster = CLUSTERS[spec.kind](spec, server, folder)
+    if spec.store_kind.built_in:
         # The first start compiles its machine code, which takes a minute or more.
         timeout_s = max(timeout_s, FIRST_START_TIMEOUT_S)
     cluster.start(progress or silent, timeout_s)

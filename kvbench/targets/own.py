@@ -7,13 +7,13 @@ from typing import Any
 
 from kvbench.admin.connect import connect
 from kvbench.admin.contract import AdminError
-from kvbench.targets.asking import four_letter_word, http_get, http_get_json, parse_metrics, parse_srvr, why_no_answer
+from kvbench.targets.asking import why_no_answer
 from kvbench.targets.builds import Built, claim
 from kvbench.targets.cluster import LocalCluster, MemberPlan
 from kvbench.targets.found import FoundServer
+from kvbench.targets.probes import PROBES
 from kvbench.targets.running import Member, TargetError
 from kvbench.targets.spec import TargetSpec
-from kvbench.targets.zookeeper import server_state
 
 SOURCE = "command="
 START_TIMEOUT_S = 300.0
@@ -21,7 +21,7 @@ START_TIMEOUT_S = 300.0
 ANSWER_S = 1.0
 
 
-def words_of(spec: TargetSpec) -> list[str]:
+def split_command(spec: TargetSpec) -> list[str]:
     """The command split as a shell splits it, without a shell. Raises TargetError."""
     try:
         return shlex.split(spec.command)
@@ -33,7 +33,7 @@ def words_of(spec: TargetSpec) -> list[str]:
 
 def find_program(spec: TargetSpec, built: Built) -> FoundServer:
     """The program that the command begins with. Raises TargetError when it is not there."""
-    name = words_of(spec)[0]
+    name = split_command(spec)[0]
     path = built.folder / Path(name).expanduser() if "/" in name else Path(shutil.which(name) or "")
     if not path.is_file():
         where = str(path) if "/" in name else "on PATH"
@@ -54,16 +54,17 @@ class OwnProgram(LocalCluster):
     def __init__(self, spec: TargetSpec, server: FoundServer, folder: Path, built: Built) -> None:
         super().__init__(spec, server, folder)
         self._built = built
+        self._probe = PROBES[spec.store_kind.protocol](spec)
 
     def prepare(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """The command with its places filled in."""
         data = plan.data_folder / "data"
         data.mkdir()
         values = {"{port}": str(plan.client_port), "{address}": plan.address, "{data}": str(data)}
-        words = [str(self.server.path), *words_of(self.spec)[1:]]
+        arguments = [str(self.server.path), *split_command(self.spec)[1:]]
         for place, value in values.items():
-            words = [word.replace(place, value) for word in words]
-        return tuple(words)
+            arguments = [argument.replace(place, value) for argument in arguments]
+        return tuple(arguments)
 
     def working_folder(self, plan: MemberPlan) -> Path:
         """Where the user is, or the commit's files: paths in the command start there."""
@@ -72,16 +73,9 @@ class OwnProgram(LocalCluster):
     def not_ready_because(self) -> str:
         """Whether it answers a request of its protocol; a server that says how it is has to be well."""
         address = self.members[0].address
-        if self.spec.kind == "zookeeper":
-            state = server_state(address)
-            is_well = state in ("leader", "follower", "standalone") if state else self._answers(address)
-        else:
-            health = http_get_json(address, "/health")
-            is_well = (
-                str(health["health"]).lower() == "true"
-                if isinstance(health, dict) and "health" in health
-                else self._answers(address)
-            )
+        is_well = self._probe.is_healthy(address)
+        if is_well is None:
+            is_well = self._answers(address)
         return "" if is_well else f"{address} does not answer as {self.spec.kind} does: {why_no_answer(address)}"
 
     def _answers(self, address: str) -> bool:
@@ -102,9 +96,7 @@ class OwnProgram(LocalCluster):
 
     def counters(self, member: Member) -> dict[str, float]:
         """What etcd shows at /metrics and ZooKeeper to srvr, if the program does."""
-        if self.spec.kind == "zookeeper":
-            return parse_srvr(four_letter_word(member.address, "srvr") or "")
-        return parse_metrics(http_get(member.address, "/metrics") or "")
+        return self._probe.counters(member.address)
 
     def describe(self) -> dict[str, Any]:
         """Snapshots and fsync are the program's own affair."""

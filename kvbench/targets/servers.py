@@ -16,7 +16,7 @@ from pathlib import Path
 
 from kvbench.targets import jars
 from kvbench.targets.cache import Progress, install_lock, installed_folder, silent, staging
-from kvbench.targets.found import KINDS, FoundServer, find_all, version_in
+from kvbench.targets.found import PROGRAMS, FoundServer, find_all, version_in
 from kvbench.targets.running import TargetError
 from kvbench.targets.settings import settings_table
 from kvbench.targets.sources import debian, golang, kubernetes, maven, wheel
@@ -27,7 +27,6 @@ Installer = Callable[[str, Path, Path, Progress], None]
 
 __all__ = [
     "INSTALLABLE",
-    "KINDS",
     "RECOMMENDED",
     "FoundServer",
     "default_version",
@@ -57,7 +56,7 @@ _JAVA_PURPOSE = "running ZooKeeper"
 
 def list_servers() -> list[FoundServer]:
     """Every server and tool found on this machine, by kind, newest first. Takes a fraction of a second."""
-    return [found for kind in KINDS for found in find_all(kind)]
+    return [found for kind in PROGRAMS for found in find_all(kind)]
 
 
 def default_version(kind: str) -> str:
@@ -132,10 +131,10 @@ def install(what: str, progress: Progress = silent) -> FoundServer:
 
 def _parse(what: str) -> tuple[str, str]:
     kind, _, version = what.strip().partition("@")
-    if kind not in KINDS:
-        near = difflib.get_close_matches(kind, KINDS, n=1)
+    if kind not in PROGRAMS:
+        near = difflib.get_close_matches(kind, PROGRAMS, n=1)
         hint = f"did you mean {near[0]}? " if near else ""
-        raise TargetError(f"nothing named {kind!r} can be installed", f"{hint}known: {', '.join(KINDS)}")
+        raise TargetError(f"nothing named {kind!r} can be installed", f"{hint}known: {', '.join(PROGRAMS)}")
     version = version.removeprefix("v") or RECOMMENDED[kind]
     if not is_version(version):
         raise TargetError(

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
 from kvbench.admin.credentials import Credentials
+from kvbench.store_kinds import ETCD, EXTERNAL_STORES, STORE_KINDS, StoreKind, store_kind
 from kvbench.targets.spec_text import (
     DEFAULT_PORTS,
     TargetSpecError,
@@ -83,21 +84,22 @@ class TargetSpec:
         """Whether kvbench starts the servers itself."""
         return not self.addresses
 
-
-def store_kind(spec: TargetSpec) -> str:
-    """The kind of the store that the target is, or has."""
-    return (spec.store or "etcd").partition("@")[0] if spec.kind == KUBERNETES else spec.kind
+    @property
+    def store_kind(self) -> StoreKind:
+        """The kind of store that the target is, or keeps its data in."""
+        return store_kind((self.store or ETCD.name).partition("@")[0] if self.kind == KUBERNETES else self.kind)
 
 
 ELECTION_HEARTBEATS_MIN = 5
 """etcd refuses fewer."""
-STORES = ("etcd", "zookeeper", "raft")
+STORES = tuple(STORE_KINDS)
 KUBERNETES = "kubernetes"
 SERVERS = (*STORES, KUBERNETES)
 MEMORY = "memory"
 """No store and no process: pods are placed by kvbench itself, in memory."""
 KINDS = (*SERVERS, MEMORY)
-_ETCDS = ("etcd", "raft", KUBERNETES)
+_ETCD_COMPATIBLE = tuple(kind.name for kind in STORE_KINDS.values() if kind.protocol == ETCD.protocol)
+_ETCDS = (*_ETCD_COMPATIBLE, KUBERNETES)
 """Where an option means the same: Kubernetes passes those of its store on."""
 
 _LOCAL, _EXISTING, _BOTH = "local", "existing", "both"
@@ -108,10 +110,10 @@ _OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
     "fsync": (_LOCAL, SERVERS),
     "cpus": (_LOCAL, SERVERS),
     "port": (_LOCAL, STORES),
-    "binary": (_LOCAL, ("etcd", "zookeeper", KUBERNETES)),
-    "command": (_LOCAL, ("etcd", "zookeeper")),
-    "build": (_LOCAL, ("etcd", "zookeeper", KUBERNETES)),
-    "commit": (_LOCAL, ("etcd", "zookeeper", KUBERNETES)),
+    "binary": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
+    "command": (_LOCAL, EXTERNAL_STORES),
+    "build": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
+    "commit": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
     "store": (_LOCAL, (KUBERNETES,)),
     "config": (_LOCAL, (KUBERNETES,)),
     "name": (_BOTH, KINDS),
@@ -375,7 +377,7 @@ def _port(spec: TargetSpec, value: str) -> TargetSpec:
 
 def _store(spec: TargetSpec, value: str) -> TargetSpec:
     kind, separator, version = value.partition("@")
-    if kind not in ("etcd", "raft"):
+    if kind not in _ETCD_COMPATIBLE:
         raise TargetSpecError(
             f"store={value} is not possible: Kubernetes keeps its objects in a store that speaks etcd's protocol",
             "write store=etcd, store=etcd@3.6.16 or store=raft",

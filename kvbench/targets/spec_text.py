@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from urllib.parse import unquote
 
+from kvbench.store_kinds import STORE_KINDS
+
 
 @dataclass
 class TargetSpecError(Exception):
@@ -17,7 +19,7 @@ class TargetSpecError(Exception):
         return self.what
 
 
-DEFAULT_PORTS = {"etcd": 2379, "zookeeper": 2181}
+DEFAULT_PORTS = {kind.name: kind.default_port for kind in STORE_KINDS.values()}
 _ITEM = re.compile(r"""\s*(?:(?:command|build)=(?:[^,&"']|&&|"(?:\\.|[^"\\])*"|'[^']*')*|[^,&]*)""")
 """One option. In a command && is part of it, and whatever is in quotes; elsewhere commas and & separate."""
 
