@@ -7,14 +7,26 @@ from pathlib import Path
 from typing import Any
 
 from rich.console import Console
+from rich.table import Table
+
+from kvbench.cli.narrow_tables import fit
 
 WIDTH = 160
 """Columns when standard output is no terminal, which has none of its own: wide enough for every table."""
 
 
+class FittingConsole(Console):
+    """Prints every cell of a table in full, however narrow the terminal."""
+
+    def print(self, *objects: Any, **options: Any) -> None:
+        """As ``Console.print``."""
+        fitted = [part for each in objects for part in (fit(each, self) if isinstance(each, Table) else [each])]
+        super().print(*fitted, **options)
+
+
 def stdout() -> Console:
     """A console on standard output."""
-    return Console(width=None if sys.stdout.isatty() else WIDTH)
+    return FittingConsole(width=None if sys.stdout.isatty() else WIDTH)
 
 
 def print_json(content: Any) -> None:

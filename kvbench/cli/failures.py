@@ -1,5 +1,6 @@
 """Every exception that can end a command, as a message on standard error and an exit code."""
 
+import errno
 import os
 import re
 import sys
@@ -11,6 +12,7 @@ from pathlib import Path
 
 import click
 
+from kvbench.admin.contract import AdminError
 from kvbench.artifact.errors import ArtifactError
 from kvbench.config.source import ConfigError
 from kvbench.load.interface import EngineError
@@ -21,13 +23,30 @@ from kvbench.targets.spec import TargetSpecError
 
 CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 """Colours, and all else that a terminal does not print: names and logs have them."""
+LINE_CHARACTERS_MAX = 1500
+"""Longer lines quote input wholesale."""
+MACHINE_REMEDIES = {
+    errno.ENOSPC: "free some space, or use a folder on another disk",
+    errno.EDQUOT: "free some space, or use a folder on another disk",
+    errno.EROFS: "use a folder that can be written",
+    errno.EACCES: "check its owner and permissions",
+    errno.ENAMETOOLONG: "use a shorter name",
+    errno.EMFILE: "raise the limit with ulimit -n",
+}
+"""Errors that are caused by the machine wherever they occur."""
+
+
+def abridged(line: str) -> str:
+    """The line, without its middle if it is too long to read: the place comes first and the remedy last."""
+    kept = LINE_CHARACTERS_MAX // 6
+    return line if len(line) <= LINE_CHARACTERS_MAX else f"{line[:kept]} [...] {line[-kept:]}"
 
 
 def tell(what: str, remedy: str = "", log_tail: str = "") -> None:
     """An error for people: what, how to mend it, and the servers' last words."""
-    for line in (f"kvbench: {what}", remedy and f"  {remedy}", log_tail):
-        if line:
-            print(CONTROL.sub("", line), file=sys.stderr)
+    for text in (f"kvbench: {what}", remedy and f"  {remedy}", log_tail):
+        for line in CONTROL.sub("", text).splitlines():
+            print(abridged(line), file=sys.stderr)
 
 
 def explain(error: Exception, command: Sequence[str]) -> int:
@@ -61,6 +80,12 @@ def explain(error: Exception, command: Sequence[str]) -> int:
     if isinstance(error, SnapshotError):
         tell(error.what, error.remedy)
         return ExitCode.TARGET_FAILED if isinstance(error, SnapshotDamaged) else ExitCode.BAD_CONFIGURATION
+    if isinstance(error, AdminError):
+        tell(error.what, error.remedy)
+        return ExitCode.TARGET_FAILED
+    if isinstance(error, OSError) and error.errno in MACHINE_REMEDIES:
+        tell(f"{error.filename or 'cannot go on'}: {error.strerror}", MACHINE_REMEDIES[error.errno])
+        return ExitCode.BAD_CONFIGURATION
     kept = write_crash(error, command)
     tell(f"this is a fault of kvbench's own: {type(error).__name__}: {error}", f"details: {kept}")
     return ExitCode.INTERNAL

@@ -3,7 +3,11 @@
 import codecs
 import sys
 
-SPELLED = {"µ": "u", "…": "...", "━": "-", "─": "-"}
+SPELLED = {
+    "µ": "u", "…": "...", "━": "-", "─": "-", "→": "->", "±": "+-", "≤": "<=", "≥": ">=", "≈": "~", "·": "-",
+    "\N{MINUS SIGN}": "-", "\N{EN DASH}": "-", "\N{EM DASH}": "-", "\N{MULTIPLICATION SIGN}": "x",
+    "\N{NO-BREAK SPACE}": " ",
+}  # fmt: skip
 """Characters of kvbench's own tables in ASCII. Others are written as JSON escapes them: \\u00e9."""
 
 

@@ -3,6 +3,7 @@
 ``study_keys`` has the keys with their types and bounds. A key that makes no sense is refused with file and line.
 """
 
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -91,7 +92,7 @@ def packaged_studies() -> dict[str, Path]:
 
 def find_study(name: str) -> Path:
     """The file that a name, a file or a folder means. Raises ConfigError naming the nearest."""
-    path = Path(name)
+    path = Path(os.path.expanduser(name))
     if path.suffix.lower() == ".toml" or "/" in name:
         if path.is_dir():
             path = path / FILE

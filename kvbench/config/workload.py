@@ -78,7 +78,7 @@ def packaged_pods() -> dict[str, Path]:
 
 def find_workload(name: str) -> Path:
     """The file that a name or path means. Raises ConfigError naming the nearest."""
-    path = Path(name)
+    path = Path(os.path.expanduser(name))
     if path.suffix.lower() == ".toml" or "/" in name:
         if path.is_dir():
             raise ConfigError(f"{name}: is a folder; give a workload's file")

@@ -97,8 +97,10 @@ class TerminalDisplay:
             self._live = Live(console=self._console, refresh_per_second=REFRESH_PER_S, transient=True)
             self._live.start()
         grid = Table.grid(padding=(0, 1))
+        for no_wrap in (True, True, False):
+            grid.add_column(no_wrap=no_wrap, overflow="fold")
         grid.add_row(
-            ProgressBar(total=1.0, completed=phase.share_done, width=24),
+            ProgressBar(total=1.0, completed=phase.share_done, width=min(24, self._console.width // 6)),
             f"{clock(phase.left_s)} left",
             escape(describe(phase)),
         )

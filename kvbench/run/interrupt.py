@@ -3,7 +3,7 @@
 import os
 import signal
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Any
 
@@ -31,17 +31,21 @@ class Interruption:
         for number in self.SIGNALS:
             # nohup ignores SIGHUP, and means it.
             if signal.getsignal(number) is not signal.SIG_IGN:
-                self._before[number] = signal.signal(number, self._heard)
+                self._before[number] = signal.signal(number, self._on_signal)
         return self
 
     def __exit__(self, *exception: object) -> None:
         for number, handler in self._before.items():
             signal.signal(number, handler)
 
-    def _heard(self, _number: int, _frame: FrameType | None) -> None:
+    def _on_signal(self, number: int, _frame: FrameType | None) -> None:
+        if number == signal.SIGHUP and self.count:
+            # A closing terminal signals more than once, and nobody is there to be impatient.
+            return
         self.count += 1
         if self.count >= self.LAST:
-            os.write(2, b"interrupted three times: ending at once\n")
+            with suppress(OSError):
+                os.write(2, b"interrupted three times: ending at once\n")
             os._exit(ExitCode.INTERRUPTED)
         if not self._shields:
             raise KeyboardInterrupt

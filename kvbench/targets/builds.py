@@ -13,7 +13,7 @@ from pathlib import Path
 
 from kvbench.cache_folder import cache_folder, make_private
 from kvbench.targets.cache import Progress, remove_tree, silent
-from kvbench.targets.commands import require_tool, run_command
+from kvbench.targets.commands import PLAIN_LOCALE, require_tool, run_command
 from kvbench.targets.guard import guard
 from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
@@ -92,14 +92,7 @@ def _check_out(revision: str, here: Path) -> Built:
     require_tool("git", "commit=", "install git, or leave commit= out")
     asked = _git(here, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{revision}^{{commit}}")
     if asked is None:
-        is_repository = _git(here, "rev-parse", "--git-dir") is not None
-        raise BuildError(
-            f"git knows no commit {revision!r} in {here}" if is_repository else f"{here} is in no git repository",
-            "a shallow clone lacks older commits: git fetch --unshallow, or fetch-depth: 0 in a workflow"
-            if is_repository
-            else "run kvbench in the repository that commit= is in",
-            commit=revision,
-        )
+        raise BuildError(*_why_unknown(revision, here), commit=revision)
     inner = _git(here, "rev-parse", "--show-prefix") or ""
     folder = cache_folder() / "builds" / f"{asked[:10]}-{os.getpid()}-{len(_built)}"
     make_private(folder.parent)
@@ -116,6 +109,18 @@ def _check_out(revision: str, here: Path) -> Built:
     return Built(folder / inner, asked)
 
 
+def _why_unknown(revision: str, here: Path) -> tuple[str, str]:
+    """Why git does not resolve a revision, and the remedy."""
+    done = _run_git(here, "rev-parse", "--git-dir")
+    if done.returncode == 0:
+        remedy = "a shallow clone lacks older commits: git fetch --unshallow, or fetch-depth: 0 in a workflow"
+        return f"git knows no commit {revision!r} in {here}", remedy
+    reason, _, advice = done.stderr.removeprefix("fatal: ").partition("\n")
+    if reason.startswith("not a git repository (or any"):
+        return f"{here} is in no git repository", "run kvbench in the repository that commit= is in"
+    return f"git refuses {here}: {reason}", " ".join(advice.split())
+
+
 def _remove(repository: Path, folder: Path) -> None:
     remove_tree(folder)
     guard().forget_folder(folder)
@@ -124,7 +129,12 @@ def _remove(repository: Path, folder: Path) -> None:
 
 def _git(folder: Path, *arguments: str) -> str | None:
     """What git answers, without the line's end; None when it refuses."""
-    done = subprocess.run(
-        ["git", "-C", str(folder), *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
-    )
+    done = _run_git(folder, *arguments)
     return done.stdout.strip() if done.returncode == 0 else None
+
+
+def _run_git(folder: Path, *arguments: str) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run(
+        ["git", "-C", str(folder), *arguments], env=os.environ | PLAIN_LOCALE, stdin=subprocess.DEVNULL,
+        capture_output=True, text=True, errors="surrogateescape", check=False,
+    )  # fmt: skip

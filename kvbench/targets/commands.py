@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -26,6 +27,25 @@ def require_tool(name: str, purpose: str, remedy: str) -> str:
     if path is None:
         raise TargetError(f"{purpose} needs the command `{name}`, which is not on PATH", remedy)
     return path
+
+
+def is_noexec(path: Path) -> bool:
+    """Whether ``path``, which need not exist, is on a file system that forbids running programs."""
+    path = path.absolute()
+    nearest = next(each for each in (path, *path.parents) if os.path.exists(each))
+    return bool(os.statvfs(nearest).f_flag & os.ST_NOEXEC)
+
+
+def require_runnable(program: Path) -> None:
+    """Raise TargetError if ``program`` is a file that this machine refuses to run."""
+    if not program.is_file() or os.access(program, os.X_OK):
+        return
+    if is_noexec(program):
+        raise TargetError(
+            f"{program} cannot be run: its file system is mounted noexec",
+            "move it to another one; KVBENCH_CACHE says where commits are built",
+        )
+    raise TargetError(f"{program} is not executable", f"chmod +x {shlex.quote(str(program))}")
 
 
 def run_command(

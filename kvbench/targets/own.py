@@ -1,5 +1,6 @@
 """A program of the user's own, started here: any command line whose server speaks etcd's or ZooKeeper's protocol."""
 
+import os
 import shlex
 import shutil
 from pathlib import Path
@@ -10,6 +11,7 @@ from kvbench.admin.contract import AdminError
 from kvbench.targets.asking import why_no_answer
 from kvbench.targets.builds import Built, claim
 from kvbench.targets.cluster import LocalCluster, MemberPlan
+from kvbench.targets.commands import require_runnable
 from kvbench.targets.found import FoundServer
 from kvbench.targets.probes import PROBES
 from kvbench.targets.running import Member, TargetError
@@ -24,23 +26,30 @@ ANSWER_S = 1.0
 def split_command(spec: TargetSpec) -> list[str]:
     """The command split as a shell splits it, without a shell. Raises TargetError."""
     try:
-        return shlex.split(spec.command)
+        return [_expand_home(argument) for argument in shlex.split(spec.command)]
     except ValueError as error:
         raise TargetError(
             f"the command {spec.command!r} cannot be split into words: {error}", "close its quotes"
         ) from None
 
 
+def _expand_home(argument: str) -> str:
+    """Expand ``~/path`` and ``--option=~/path``."""
+    option, separator, path = argument.partition("=~/")
+    return f"{option}={os.path.expanduser('~/' + path)}" if separator else os.path.expanduser(argument)
+
+
 def find_program(spec: TargetSpec, built: Built) -> FoundServer:
     """The program that the command begins with. Raises TargetError when it is not there."""
     name = split_command(spec)[0]
-    path = built.folder / Path(name).expanduser() if "/" in name else Path(shutil.which(name) or "")
+    path = built.folder / name if "/" in name else Path(shutil.which(name) or "")
     if not path.is_file():
         where = str(path) if "/" in name else "on PATH"
         raise TargetError(
             f"the command {spec.command!r} cannot be started: there is no program {where}",
             "build= names the command that makes it" if not spec.build else "see whether build= makes it there",
         )
+    require_runnable(path)
     if built.folder in path.parents:
         claim(path, spec)
     return FoundServer(spec.kind, built.commit[:10], SOURCE, (path,))

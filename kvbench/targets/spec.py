@@ -398,6 +398,10 @@ def _text(field_name: str) -> "_Parser":
     return lambda spec, value: replace(spec, **{field_name: value})  # type: ignore[arg-type]
 
 
+def _path(field_name: str) -> "_Parser":
+    return lambda spec, value: _text(field_name)(spec, os.path.expanduser(value))
+
+
 def _shell_text(field_name: str) -> "_Parser":
     def parse(spec: TargetSpec, value: str) -> TargetSpec:
         inner = unquoted(value)
@@ -424,15 +428,15 @@ _PARSERS: dict[str, _Parser] = {
     "synclimit": _sync_ticks,
     "endpoints": _endpoints,
     "name": _text("name"),
-    "binary": _text("binary"),
+    "binary": _path("binary"),
     "command": _shell_text("command"),
     "build": _shell_text("build"),
     "commit": _text("commit"),
     "store": _store,
-    "config": _text("config"),
+    "config": _path("config"),
     "user": _text("user"),
     "password": _text("password"),
-    "ca": _text("tls_ca"),
-    "cert": _text("tls_cert"),
-    "key": _text("tls_key"),
+    "ca": _path("tls_ca"),
+    "cert": _path("tls_cert"),
+    "key": _path("tls_key"),
 }
