@@ -144,6 +144,8 @@ _MEANINGS: tuple[tuple[str, str, str], ...] = (
     ("invalid auth token", "it does not accept the session's token", "run it again"),
     ("domain name not found", "the host name is not known", "mend the address"),
     ("dns resolution failed", "the host name is not known", "mend the address"),
+    ("not supported for learner", "it is a learner", "give the addresses of voting members"),
+    ("etcdserver: no leader", "it has no leader", "start a majority of the members"),
     ("no route to host", "there is no way to that host", "mend the address or the network"),
 )
 _CLOSED = ("socket closed", "connection reset", "broken pipe", "endpoint closing")

@@ -34,6 +34,8 @@ class MemberStatus:
     """etcd: the database file's size; 0 where the server does not say."""
     keys: int = -1
     """ZooKeeper: znodes in all; -1 where the server does not say."""
+    has_leader: bool = True
+    is_learner: bool = False
 
 
 class Admin(Protocol):

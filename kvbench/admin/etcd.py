@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
@@ -146,7 +147,10 @@ class EtcdAdmin:
 
     def status(self) -> list[MemberStatus]:
         """Every member that answers, in the order of the addresses."""
-        names = {member.ID: member.name for member in self._member_list()}
+        answers, _ = self._statuses()
+        names: dict[int, str] = {}
+        with suppress(AdminError):  # A learner answers nothing but its status.
+            names = {member.ID: member.name for member in self._member_list()}
         return [
             MemberStatus(
                 address=address,
@@ -155,8 +159,10 @@ class EtcdAdmin:
                 is_leader=answer.header.member_id == answer.leader,
                 revision=answer.header.revision,
                 data_bytes=answer.dbSize,
+                has_leader=bool(answer.leader),
+                is_learner=answer.isLearner,
             )
-            for address, answer in self._statuses()[0].items()
+            for address, answer in answers.items()
         ]
 
     def leader_address(self) -> str:

@@ -5,7 +5,6 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
-from kazoo.client import KazooClient
 from kazoo.exceptions import (
     AuthFailedError,
     KazooException,
@@ -20,12 +19,15 @@ from kazoo.handlers.threading import KazooTimeoutError
 from kvbench.admin.contract import AdminError, DeleteProgress, MemberStatus
 from kvbench.admin.credentials import Credentials
 from kvbench.admin.four_letter_words import ask_zookeeper
+from kvbench.admin.zookeeper_session import BoundedClient
 
 T = TypeVar("T")
 DELETE_BATCH_BYTES = 200_000
 """Paths per transaction by their bytes: jute.maxbuffer allows a megabyte."""
 DELETE_BATCHES_IN_FLIGHT = 4
 COUNTS_IN_FLIGHT = 500
+CALL_TIMEOUTS = 3
+"""A call's time limit, in connection time-outs: enough to move the session to another member."""
 GET_ALL_CHILDREN_NUMBER = 104
 LEASE = re.compile(r"-([0-9a-f]{16})$")
 """How the name of a lease's znode ends: with its session."""
@@ -101,7 +103,8 @@ class ZooKeeperAdmin:
             return self._client
         where = ", ".join(self._addresses)
         login = f"{self._credentials.user}:{self._credentials.password}"
-        client = KazooClient(
+        client = BoundedClient(
+            CALL_TIMEOUTS * self._timeout_s,
             hosts=",".join(self._addresses),
             timeout=max(self._timeout_s, 4.0),
             auth_data=[("digest", login)] if self._credentials.user else None,
@@ -129,7 +132,12 @@ class ZooKeeperAdmin:
             return call(client)
         except NoAuthError as error:
             raise AdminError(f"{doing} at {where}: not allowed", "give a user that the znodes' ACL names") from error
-        except (KazooException, KazooTimeoutError) as error:
+        except KazooTimeoutError as error:
+            raise AdminError(
+                f"{doing} at {where}: no answer within {CALL_TIMEOUTS * self._timeout_s:g} s",
+                "see whether the server is up and has a quorum",
+            ) from error
+        except KazooException as error:
             raise AdminError(
                 f"{doing} at {where}: {type(error).__name__} {error}".rstrip(), "see the server's log"
             ) from error

@@ -191,7 +191,14 @@ def _bound(value: float) -> str:
     return f"{int(value):,}" if value == int(value) else f"{value:g}"
 
 
+SHOWN_CHARACTERS_MAX = 80
+"""Of a value quoted in an error; the value may be a whole file."""
+
+
 def _shown(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
-    return f'"{value}"' if isinstance(value, str) else str(value)
+    text = str(value)
+    if len(text) > SHOWN_CHARACTERS_MAX:
+        text = f"{text[:SHOWN_CHARACTERS_MAX]}..."
+    return f'"{text}"' if isinstance(value, str) else text

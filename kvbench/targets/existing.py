@@ -51,6 +51,12 @@ class ExistingCluster:
         """host:port of the members that ``spec.endpoints`` selects, the leader looked up now. Raises TargetError."""
         return select_endpoints(self.spec, list(self.spec.addresses), self.leader_address)
 
+    def require_connections(self, count: int) -> None:
+        """Raise TargetError if the members turn away their shares of ``count`` connections from this machine."""
+        addresses = self.addresses_for_load()
+        for address in addresses:
+            self._probe.require_connections(address, count // len(addresses))
+
     def leader_address(self) -> str | None:
         """The first member that says it is the leader."""
         return next((member.address for member in self.members if self._probe.is_leader(member.address)), None)
@@ -77,6 +83,7 @@ class ExistingCluster:
 
     def _ask_version(self, address: str) -> str:
         version = self._probe.version(address)
+        self._probe.require_serving(address)
         if version is None:
             why = why_no_answer(address, self._tls)
             raise TargetError(f"{self.spec.kind} at {address} does not answer: {why}", self._probe.remedy())

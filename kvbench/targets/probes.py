@@ -1,19 +1,33 @@
 """Version, health, role and counters of a server that kvbench did not configure: one probe per protocol."""
 
 import re
+import select
+import socket
 import ssl
+import time
 from abc import ABC, abstractmethod
+from contextlib import ExitStack, suppress
 
+from kvbench.admin.addresses import split_address
 from kvbench.admin.connect import connect
 from kvbench.admin.contract import Admin, AdminError, MemberStatus
 from kvbench.targets.asking import TIMEOUT_S, four_letter_word, http_get, http_get_json, parse_metrics, parse_srvr
 from kvbench.targets.etcd import is_leader
+from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
 from kvbench.targets.zookeeper import leads, server_state
 
+ELECTION_PATIENCE_S = 3.0
+"""An election that is under way ends sooner."""
+ACCEPT_S = 0.1
+"""Time for a server to count new connections, and to close those beyond its limit."""
+CONNECTIONS_TRIED_MAX = 100
+"""More would overflow the listen queue for so long that ZooKeeper closes the first ones as idle."""
+NO_QUORUM = "start a majority of the members, and check that they reach each other"
+
 
 class Probe(ABC):
-    """Queries single members. No query raises, and each has a time limit."""
+    """Queries single members. Each query has a time limit, and only the ``require`` methods raise."""
 
     def __init__(self, spec: TargetSpec, tls: ssl.SSLContext | None = None) -> None:
         self._spec = spec
@@ -41,6 +55,14 @@ class Probe(ABC):
     def counters(self, address: str) -> dict[str, float]:
         """The member's metrics; empty if it does not answer."""
 
+    @abstractmethod
+    def require_serving(self, address: str) -> None:
+        """Raise TargetError if the member itself reports that it cannot serve requests."""
+
+    @abstractmethod
+    def require_connections(self, address: str, count: int) -> None:
+        """Raise TargetError if the member turns away ``count`` connections beside the administrative one."""
+
     def close(self) -> None:
         """Close the connections."""
         for admin in self._admins.values():
@@ -59,7 +81,10 @@ class _EtcdProbe(Probe):
 
     def remedy(self) -> str:
         if self._tls is None:
-            return "is it up, and is this its client port? A cluster with TLS needs ca=file.pem"
+            return (
+                "is it up, and is this its client port? A member that starts without a quorum stays silent until it"
+                " has one; a cluster with TLS needs ca=file.pem"
+            )
         return "is it up, does its certificate name this host, and is it signed by ca=? Some need cert= and key="
 
     def is_healthy(self, address: str) -> bool | None:
@@ -80,9 +105,26 @@ class _EtcdProbe(Probe):
             return {}
         return {
             "etcd_server_is_leader": float(status.is_leader),
+            "etcd_server_has_leader": float(status.has_leader),
+            "etcd_server_is_learner": float(status.is_learner),
             "etcd_debugging_mvcc_current_revision": float(status.revision),
             "etcd_mvcc_db_total_size_in_bytes": float(status.data_bytes),
         }
+
+    def require_serving(self, address: str) -> None:
+        deadline = time.monotonic() + ELECTION_PATIENCE_S
+        while (counters := self.counters(address)).get("etcd_server_has_leader") == 0:
+            if time.monotonic() > deadline:
+                raise TargetError(f"etcd at {address} has no leader: it is not part of a quorum", NO_QUORUM)
+            time.sleep(ELECTION_PATIENCE_S / 10)
+        if counters.get("etcd_server_is_learner"):
+            raise TargetError(
+                f"etcd at {address} is a learner, which refuses writes and linearizable reads",
+                "give the addresses of voting members, or promote it: etcdctl member promote ID",
+            )
+
+    def require_connections(self, address: str, count: int) -> None:
+        """etcd has no limit per client."""
 
     def _status(self, address: str) -> MemberStatus | None:
         admin = self._admins.get(address)
@@ -117,6 +159,25 @@ class _ZooKeeperProbe(Probe):
 
     def counters(self, address: str) -> dict[str, float]:
         return parse_srvr(self._srvr(address))
+
+    def require_serving(self, address: str) -> None:
+        if "not currently serving requests" in self._srvr(address):
+            raise TargetError(f"ZooKeeper at {address} is not serving requests: it is not part of a quorum", NO_QUORUM)
+
+    def require_connections(self, address: str, count: int) -> None:
+        closed = select.poll()
+        # Other failures to connect are for the load engine to report.
+        with suppress(OSError), ExitStack() as connections:
+            for batch in (min(count, CONNECTIONS_TRIED_MAX), 1):
+                for _ in range(batch):
+                    connection = socket.create_connection(split_address(address), TIMEOUT_S)
+                    closed.register(connections.enter_context(connection), select.POLLRDHUP)
+                if closed.poll(ACCEPT_S * 1000):
+                    raise TargetError(
+                        f"ZooKeeper at {address} does not accept {count:,} connections from this machine: its limit"
+                        " per client address, maxClientCnxns, is 60 unless configured",
+                        "use fewer (--set load.connections=50), or raise maxClientCnxns in zoo.cfg",
+                    )
 
     def _srvr(self, address: str) -> str:
         return four_letter_word(address, "srvr") or ""
