@@ -8,6 +8,9 @@ from typing import Any
 from kvbench.client import etcd, zookeeper
 from kvbench.client import operations as table
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Table
+from kvbench.net.net_records import Net
+from kvbench.ops.request_records import Operation, Outcome
 
 ETCD = 1
 ZOOKEEPER = 2
@@ -17,7 +20,7 @@ PROTOCOLS = {kind: _NUMBERS[protocol] for kind, protocol in table.PROTOCOLS.item
 
 
 @kernel
-def opened(protocol: int, first: Any, second: Any, net: Any, connection: int, now: int) -> int:
+def opened(protocol: int, first: Any, second: Any, net: Net, connection: int, now: int) -> int:
     """TCP is up: write the greeting."""
     if protocol == ETCD:
         return int(etcd.opened(first, net, connection, now))
@@ -29,12 +32,12 @@ def submit(
     protocol: int,
     first: Any,
     second: Any,
-    net: Any,
+    net: Net,
     connection: int,
     slot: int,
-    operations: Any,
+    operations: Table[Operation],
     count: int,
-    payload: Any,
+    payload: Buffer,
     now: int,
 ) -> int:
     """Encode a request: 1 accepted, 0 blocked, negative: -ErrorCode."""
@@ -45,7 +48,7 @@ def submit(
 
 @kernel
 def receive(
-    protocol: int, first: Any, second: Any, net: Any, connection: int, now: int, outcomes: Any, count: int
+    protocol: int, first: Any, second: Any, net: Net, connection: int, now: int, outcomes: Table[Outcome], count: int
 ) -> int:
     """Decode what was read: the new number of outcomes, or a negative code."""
     if protocol == ETCD:
@@ -54,7 +57,7 @@ def receive(
 
 
 @kernel
-def close_session(protocol: int, first: Any, second: Any, net: Any, connection: int, now: int) -> int:
+def close_session(protocol: int, first: Any, second: Any, net: Net, connection: int, now: int) -> int:
     """The run is over: 1: a farewell is written, after which the server closes the connection; 0: none is due."""
     if protocol == ETCD:
         return 0
@@ -62,7 +65,7 @@ def close_session(protocol: int, first: Any, second: Any, net: Any, connection: 
 
 
 @kernel
-def cancel(protocol: int, first: Any, second: Any, net: Any, connection: int, slot: int, now: int) -> int:
+def cancel(protocol: int, first: Any, second: Any, net: Net, connection: int, slot: int, now: int) -> int:
     """Drop the answer of a request that timed out."""
     if protocol == ETCD:
         return int(etcd.cancel(first, net, connection, slot, now))
@@ -70,7 +73,7 @@ def cancel(protocol: int, first: Any, second: Any, net: Any, connection: int, sl
 
 
 @kernel
-def tick(protocol: int, first: Any, second: Any, net: Any, connection: int, now: int) -> int:
+def tick(protocol: int, first: Any, second: Any, net: Net, connection: int, now: int) -> int:
     """Pings and keep-alives; negative: the connection is dead."""
     if protocol == ETCD:
         return int(etcd.tick(first, net, connection, now))
@@ -78,7 +81,9 @@ def tick(protocol: int, first: Any, second: Any, net: Any, connection: int, now:
 
 
 @kernel
-def lost(protocol: int, first: Any, second: Any, net: Any, connection: int, outcomes: Any, count: int) -> int:
+def lost(
+    protocol: int, first: Any, second: Any, net: Net, connection: int, outcomes: Table[Outcome], count: int
+) -> int:
     """An outcome for each request on a connection that is gone."""
     if protocol == ETCD:
         return int(etcd.lost(first, net, connection, outcomes, count))

@@ -10,8 +10,6 @@ one key (0 and count 0: no such key), else the header's. A stream that the serve
 ends as UNAVAILABLE. A watch that ends later ends with its slot and a code that is not OK.
 """
 
-from typing import Any
-
 from kvbench.client.etcd_receive import (
     abandon,
     fail_keep_alives,
@@ -30,6 +28,8 @@ from kvbench.client.etcd_records import (
     PROMPT_MAX,
     RESERVE_BYTES,
     EtcdClient,
+    Link,
+    Shared,
     last_error,
     new_client,
 )
@@ -52,9 +52,12 @@ from kvbench.client.etcd_submit import (
 )
 from kvbench.client.outcomes import append
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Table
 from kvbench.net import table
+from kvbench.net.net_records import Connection, Net
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
+from kvbench.ops.request_records import Operation, Outcome
 from kvbench.wire import etcd_methods, grpc, grpc_pool, http2, http2_frames
 from kvbench.wire.http2_records import (
     CANCEL,
@@ -70,6 +73,7 @@ from kvbench.wire.http2_records import (
     FRAME_HEADER_BYTES,
     NO_ROOM,
     PING_UNANSWERED,
+    Http2,
 )
 
 __all__ = ["EtcdClient", "last_error", "new_client"]
@@ -80,7 +84,7 @@ CONNECTION_LOST = int(ErrorCode.CONNECTION_LOST)
 
 
 @kernel
-def opened(client: Any, net: Any, connection: int, now: int) -> int:
+def opened(client: EtcdClient, net: Net, connection: int, now: int) -> int:
     """TCP is up: write preface and settings. ``receive`` sets ``ready`` when the server's settings came."""
     if net.rx_bytes < FRAME_BYTES_MAX + FRAME_HEADER_BYTES or net.tx_bytes < FRAMES_BYTES + 2 * RESERVE_BYTES:
         return BUFFERS_TOO_SMALL
@@ -97,7 +101,14 @@ def opened(client: Any, net: Any, connection: int, now: int) -> int:
 
 @kernel
 def submit(
-    client: Any, net: Any, connection: int, slot: int, operations: Any, count: int, payload: Any, now: int
+    client: EtcdClient,
+    net: Net,
+    connection: int,
+    slot: int,
+    operations: Table[Operation],
+    count: int,
+    payload: Buffer,
+    now: int,
 ) -> int:
     """Encode ``operations[0:count]`` as the request of ``slot``: 1 accepted, 0 blocked, negative: -ErrorCode."""
     operation = operations[0]
@@ -142,7 +153,7 @@ def submit(
 
 
 @kernel
-def _answer_at_once(link: Any, record: Any, slot: int) -> int:
+def _answer_at_once(link: Link, record: Connection, slot: int) -> int:
     """Nothing to send; ``receive`` reports success, and ``more`` has it called. Returns 1, or 0: too many wait."""
     if link["prompt"] == PROMPT_MAX:
         return 0
@@ -155,7 +166,15 @@ def _answer_at_once(link: Any, record: Any, slot: int) -> int:
 
 @kernel
 def _submit_large(
-    client: Any, net: Any, connection: int, slot: int, operations: Any, count: int, payload: Any, method: int, size: int
+    client: EtcdClient,
+    net: Net,
+    connection: int,
+    slot: int,
+    operations: Table[Operation],
+    count: int,
+    payload: Buffer,
+    method: int,
+    size: int,
 ) -> int:
     """A request whose message does not fit one frame or window: keep it in the pool, send it piece by piece.
 
@@ -183,7 +202,7 @@ def _submit_large(
 
 
 @kernel
-def _pump(client: Any, net: Any, connection: int) -> None:
+def _pump(client: EtcdClient, net: Net, connection: int) -> None:
     """Go on with the large message under way, if there is one.
 
     When the windows stop it, the frame that opens them goes on; when tx does, ``more`` has ``receive`` called, which
@@ -205,7 +224,7 @@ def _pump(client: Any, net: Any, connection: int) -> None:
 
 
 @kernel
-def receive(client: Any, net: Any, connection: int, now: int, outcomes: Any, count: int) -> int:
+def receive(client: EtcdClient, net: Net, connection: int, now: int, outcomes: Table[Outcome], count: int) -> int:
     """Decode what is in rx, append to ``outcomes`` from position ``count``. Returns the new count or a negative code.
 
     ``more`` is set when it stopped for lack of space in ``outcomes`` or of room in tx (for control frames, or for more
@@ -260,7 +279,7 @@ def receive(client: Any, net: Any, connection: int, now: int, outcomes: Any, cou
 
 
 @kernel
-def _is_drained(link: Any) -> bool:
+def _is_drained(link: Link) -> bool:
     """Whether the server accepts no more and all that it accepted is finished, watches aside."""
     if link["http2"]["draining"] == 0 or link["unary"] != 0 or link["waiting"] != 0:
         return False
@@ -268,7 +287,9 @@ def _is_drained(link: Any) -> bool:
 
 
 @kernel
-def _report_waiting(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, outcomes: Any, count: int) -> int:
+def _report_waiting(
+    link: Link, shared: Shared, arena: Buffer, rx: Buffer, tx: Buffer, outcomes: Table[Outcome], count: int
+) -> int:
     """Outcomes that need no bytes: prompt answers, refused streams, lost keep-alives, a watch's events held back.
 
     Returns the new count; ``waiting`` stays set when there is not space for all.
@@ -288,7 +309,9 @@ def _report_waiting(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, outcom
 
 
 @kernel
-def _resume(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, outcomes: Any, count: int) -> int:
+def _resume(
+    link: Link, shared: Shared, arena: Buffer, rx: Buffer, tx: Buffer, outcomes: Table[Outcome], count: int
+) -> int:
     """Go on with a watch's message that was held back, and with the rest of its frame. Returns the new count."""
     event = shared["http2"]["event"]
     place = int(link["held_place"])
@@ -311,7 +334,7 @@ def _resume(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, outcomes: Any,
 
 
 @kernel
-def _on_rare_event(link: Any, shared: Any, arena: Any, kind: int, outcomes: Any, count: int) -> int:
+def _on_rare_event(link: Link, shared: Shared, arena: Buffer, kind: int, outcomes: Table[Outcome], count: int) -> int:
     """Events other than HEADERS, DATA and SETTINGS. Returns the new count."""
     event = shared["http2"]["event"]
     if kind == EVENT_RESET:
@@ -326,7 +349,7 @@ def _on_rare_event(link: Any, shared: Any, arena: Any, kind: int, outcomes: Any,
 
 
 @kernel
-def cancel(client: Any, net: Any, connection: int, slot: int, now: int) -> int:
+def cancel(client: EtcdClient, net: Net, connection: int, slot: int, now: int) -> int:
     """The request of ``slot`` timed out: reset its stream, or have a keep-alive's answer dropped. Returns 0."""
     link, shared, arena = client.links[connection], client.shared[0], client.arena
     h2 = link["http2"]
@@ -349,7 +372,7 @@ def cancel(client: Any, net: Any, connection: int, slot: int, now: int) -> int:
 
 
 @kernel
-def _reset(net: Any, connection: int, h2: Any, place: int) -> None:
+def _reset(net: Net, connection: int, h2: Http2, place: int) -> None:
     """RST_STREAM(CANCEL) into tx; without room for it the stream is only forgotten, and its answer then ignored."""
     if table.room(net, connection) < RESERVE_BYTES // 2:
         http2_frames.free_stream(h2, place)
@@ -362,7 +385,7 @@ def _reset(net: Any, connection: int, h2: Any, place: int) -> None:
 
 
 @kernel
-def tick(client: Any, net: Any, connection: int, now: int) -> int:
+def tick(client: EtcdClient, net: Net, connection: int, now: int) -> int:
     """Go on with a large message; PING when requests are in flight and nothing came for PING_AFTER_NS.
 
     Only then, because servers take pings of idle connections for an attack. Returns 0, or PING_UNANSWERED.
@@ -389,7 +412,7 @@ def tick(client: Any, net: Any, connection: int, now: int) -> int:
 
 
 @kernel
-def lost(client: Any, net: Any, connection: int, outcomes: Any, count: int) -> int:
+def lost(client: EtcdClient, net: Net, connection: int, outcomes: Table[Outcome], count: int) -> int:
     """The connection is gone: CONNECTION_LOST for each request and watch on it. Returns the new count.
 
     With too little space in ``outcomes`` the rest is reported by the next call (``more`` is set).

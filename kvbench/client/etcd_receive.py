@@ -1,10 +1,8 @@
 """Responses to outcomes: events of HTTP/2 to messages and trailers, and what they say of the call they answer."""
 
-from typing import Any
-
 import numpy as np
 
-from kvbench.client.etcd_records import DROPPED
+from kvbench.client.etcd_records import DROPPED, Call, Link, Shared
 from kvbench.client.etcd_submit import (
     CAS,
     DELETE,
@@ -19,7 +17,9 @@ from kvbench.client.etcd_submit import (
 )
 from kvbench.client.outcomes import NOT_TAKEN, append
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers, Table
 from kvbench.ops.errors import OVERLOAD_TEXT, ErrorCode
+from kvbench.ops.request_records import Outcome
 from kvbench.rt.buffer import equal, load_le64
 from kvbench.wire import etcd_responses, grpc, http2_frames
 from kvbench.wire.http2_records import CANCEL
@@ -39,7 +39,7 @@ RESPONSE_TOO_LARGE, LEASE_EXPIRED = int(ErrorCode.RESPONSE_TOO_LARGE), int(Error
 
 
 @kernel
-def abandon(link: Any, shared: Any, arena: Any, place: int) -> None:
+def abandon(link: Link, shared: Shared, arena: Buffer, place: int) -> None:
     """A call is over: give back what it holds, and count it out."""
     call = link["calls"][place]
     grpc.release(call, shared["pool"], arena)
@@ -52,7 +52,9 @@ def abandon(link: Any, shared: Any, arena: Any, place: int) -> None:
 
 
 @kernel
-def finish(link: Any, shared: Any, arena: Any, place: int, outcomes: Any, count: int, code: int) -> int:
+def finish(
+    link: Link, shared: Shared, arena: Buffer, place: int, outcomes: Table[Outcome], count: int, code: int
+) -> int:
     """A call is over with ``code``: report it. Returns the new count.
 
     The end of the stream of keep-alives is reported by ``fail_keep_alives``, as far as there is space.
@@ -78,7 +80,7 @@ def finish(link: Any, shared: Any, arena: Any, place: int, outcomes: Any, count:
 
 
 @kernel
-def fail_keep_alives(link: Any, outcomes: Any, count: int, code: int) -> int:
+def fail_keep_alives(link: Link, outcomes: Table[Outcome], count: int, code: int) -> int:
     """Report ``code`` for keep-alives in flight while there is space. Returns the new count."""
     mask = link["http2"]["ring"] - 1
     while link["keep_alives_answered"] < link["keep_alives_sent"] and count < len(outcomes):
@@ -92,7 +94,7 @@ def fail_keep_alives(link: Any, outcomes: Any, count: int, code: int) -> int:
 
 
 @kernel
-def sweep(link: Any, shared: Any, arena: Any, outcomes: Any, count: int) -> int:
+def sweep(link: Link, shared: Shared, arena: Buffer, outcomes: Table[Outcome], count: int) -> int:
     """Report the streams that GOAWAY refused as UNAVAILABLE, as far as there is space. Returns the new count."""
     end = sweep_as(link, shared, arena, outcomes, count, UNAVAILABLE)
     for position in range(count, end):
@@ -101,7 +103,7 @@ def sweep(link: Any, shared: Any, arena: Any, outcomes: Any, count: int) -> int:
 
 
 @kernel
-def sweep_as(link: Any, shared: Any, arena: Any, outcomes: Any, count: int, code: int) -> int:
+def sweep_as(link: Link, shared: Shared, arena: Buffer, outcomes: Table[Outcome], count: int, code: int) -> int:
     """End all streams above ``goaway_last`` with ``code``, as far as there is space; ``sweep`` is 0 when done."""
     h2 = link["http2"]
     if h2["live"] > 0:
@@ -116,7 +118,7 @@ def sweep_as(link: Any, shared: Any, arena: Any, outcomes: Any, count: int, code
 
 
 @kernel
-def read_answer(shared: Any, buf: Any, at: int, end: int, call: Any) -> None:
+def read_answer(shared: Shared, buf: Buffer, at: int, end: int, call: Call) -> None:
     """Decode the message of a unary call into its CALL."""
     kind = int(call["kind"])
     fields = shared["fields"]
@@ -139,7 +141,7 @@ def read_answer(shared: Any, buf: Any, at: int, end: int, call: Any) -> None:
 
 
 @kernel
-def read_details(fields: Any, buf: Any, at: int, end: int, call: Any, kind: int) -> int:
+def read_details(fields: Numbers, buf: Buffer, at: int, end: int, call: Call, kind: int) -> int:
     """What the answer ``buf[at:end]`` says beside its header. Returns a negative code when it is damaged."""
     if kind == DELETE:
         call["count"] = fields[2]
@@ -164,7 +166,7 @@ def read_details(fields: Any, buf: Any, at: int, end: int, call: Any, kind: int)
 
 
 @kernel
-def read_found(buf: Any, at: int, end: int, call: Any) -> int:
+def read_found(buf: Buffer, at: int, end: int, call: Call) -> int:
     """The KeyValue ``buf[at:end]`` that a read found: its mod revision, and when its value was sent. Returns 0, or a
     negative ProtobufError.
     """
@@ -180,7 +182,7 @@ def read_found(buf: Any, at: int, end: int, call: Any) -> int:
 
 
 @kernel
-def add_up(buf: Any, at: int, end: int, call: Any) -> int:
+def add_up(buf: Buffer, at: int, end: int, call: Call) -> int:
     """The sum of the send times of all values in a RangeResponse. Returns 0, or a negative ProtobufError."""
     total = 0
     while at < end:
@@ -203,7 +205,9 @@ def is_single_read(kind: int, step: int) -> bool:
 
 
 @kernel
-def read_keep_alive(link: Any, shared: Any, buf: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def read_keep_alive(
+    link: Link, shared: Shared, buf: Buffer, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """The answer to the oldest keep-alive; a TTL of 0 says that the lease is gone. Returns the new count."""
     mask = link["http2"]["ring"] - 1
     if link["keep_alives_answered"] == link["keep_alives_sent"]:
@@ -224,7 +228,9 @@ def read_keep_alive(link: Any, shared: Any, buf: Any, at: int, end: int, outcome
 
 
 @kernel
-def read_watch(link: Any, shared: Any, place: int, buf: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def read_watch(
+    link: Link, shared: Shared, place: int, buf: Buffer, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """A watch's message: it stands, events, or its end. Returns the new count.
 
     Reports events from number ``held_done`` on; when the space for outcomes ends first, ``held_place`` says so.
@@ -266,7 +272,7 @@ def read_watch(link: Any, shared: Any, place: int, buf: Any, at: int, end: int, 
 
 
 @kernel
-def read_event(shared: Any, buf: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def read_event(shared: Shared, buf: Buffer, at: int, end: int, outcomes: Table[Outcome], count: int) -> int:
     """One event of a watch. Returns the new count."""
     fields = shared["fields"]
     code = OK
@@ -285,7 +291,9 @@ def read_event(shared: Any, buf: Any, at: int, end: int, outcomes: Any, count: i
 
 
 @kernel
-def on_message(link: Any, shared: Any, place: int, buf: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def on_message(
+    link: Link, shared: Shared, place: int, buf: Buffer, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """A complete message of a call. Returns the new count."""
     call = link["calls"][place]
     kind = int(call["kind"])
@@ -298,7 +306,9 @@ def on_message(link: Any, shared: Any, place: int, buf: Any, at: int, end: int, 
 
 
 @kernel
-def give_up(link: Any, shared: Any, arena: Any, tx: Any, place: int, outcomes: Any, count: int, code: int) -> int:
+def give_up(
+    link: Link, shared: Shared, arena: Buffer, tx: Buffer, place: int, outcomes: Table[Outcome], count: int, code: int
+) -> int:
     """End a live call from this side: RST_STREAM, and its outcome. Returns the new count."""
     event = shared["http2"]["event"]
     event["tx_at"] = http2_frames.reset_stream(link["http2"], place, CANCEL, tx, int(event["tx_at"]))
@@ -306,7 +316,7 @@ def give_up(link: Any, shared: Any, arena: Any, tx: Any, place: int, outcomes: A
 
 
 @kernel
-def keep_refusal(shared: Any, status: int) -> int:
+def keep_refusal(shared: Shared, status: int) -> int:
     """Keep the status and message of a refusal whose headers were just decoded. Returns the ErrorCode that it is."""
     listed = shared["http2"]["listed"]
     size = grpc.copy_message(listed, int(shared["http2"]["event"]["fields"]), shared["error_text"])
@@ -318,7 +328,9 @@ def keep_refusal(shared: Any, status: int) -> int:
 
 
 @kernel
-def on_headers(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, outcomes: Any, count: int) -> int:
+def on_headers(
+    link: Link, shared: Shared, arena: Buffer, rx: Buffer, tx: Buffer, outcomes: Table[Outcome], count: int
+) -> int:
     """A response's headers or trailers. Returns the new count."""
     event = shared["http2"]["event"]
     place = int(event["place"])
@@ -343,7 +355,9 @@ def on_headers(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, outcomes: A
 
 
 @kernel
-def on_end(link: Any, shared: Any, arena: Any, tx: Any, outcomes: Any, count: int, status: int) -> int:
+def on_end(
+    link: Link, shared: Shared, arena: Buffer, tx: Buffer, outcomes: Table[Outcome], count: int, status: int
+) -> int:
     """The server ended a stream with ``status``. Returns the new count."""
     event = shared["http2"]["event"]
     place = int(event["place"])
@@ -358,7 +372,17 @@ def on_end(link: Any, shared: Any, arena: Any, tx: Any, outcomes: Any, count: in
 
 
 @kernel
-def on_data(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def on_data(
+    link: Link,
+    shared: Shared,
+    arena: Buffer,
+    rx: Buffer,
+    tx: Buffer,
+    at: int,
+    end: int,
+    outcomes: Table[Outcome],
+    count: int,
+) -> int:
     """The bytes ``rx[at:end]`` of the body of the stream in the event. Returns the new count.
 
     Stops at a watch's message that has no space for its events; the link's ``held_`` fields and the event's ``rx_at``
@@ -390,7 +414,9 @@ def on_data(link: Any, shared: Any, arena: Any, rx: Any, tx: Any, at: int, end: 
 
 
 @kernel
-def use_message(link: Any, shared: Any, arena: Any, rx: Any, place: int, outcomes: Any, count: int) -> int:
+def use_message(
+    link: Link, shared: Shared, arena: Buffer, rx: Buffer, place: int, outcomes: Table[Outcome], count: int
+) -> int:
     """Read the complete message, and give its buffer back once it is read to its end. Returns the new count."""
     message = shared["message"]
     at, end = int(message["at"]), int(message["end"])
@@ -403,7 +429,7 @@ def use_message(link: Any, shared: Any, arena: Any, rx: Any, place: int, outcome
 
 
 @kernel
-def hold(link: Any, shared: Any, frame_end: int) -> None:
+def hold(link: Link, shared: Shared, frame_end: int) -> None:
     """Keep the message just stopped at for the next call of ``receive``, which leaves rx unread from it on."""
     message = shared["message"]
     in_pool = int(message["in_pool"])

@@ -1,11 +1,11 @@
 """Operations to requests: which method, how long, the bytes, and bodies too large for one frame."""
 
-from typing import Any
-
-from kvbench.client.etcd_records import RESERVE_BYTES
+from kvbench.client.etcd_records import RESERVE_BYTES, Link, Shared
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Table
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
+from kvbench.ops.request_records import Operation
 from kvbench.rt.buffer import copy
 from kvbench.wire import etcd_methods, etcd_requests, grpc, grpc_pool, http2_frames
 from kvbench.wire.http2_records import (
@@ -15,6 +15,7 @@ from kvbench.wire.http2_records import (
     FRAME_BYTES_MAX,
     FRAME_HEADER_BYTES,
     HEADERS,
+    Http2,
 )
 from kvbench.wire.protobuf import message_field_bytes, write_length
 
@@ -61,7 +62,7 @@ def method_of(kind: int, step: int) -> int:
 
 
 @kernel
-def message_bytes(operations: Any, count: int, method: int) -> int:
+def message_bytes(operations: Table[Operation], count: int, method: int) -> int:
     """Length of the request's message."""
     operation = operations[0]
     key, value, end = int(operation["key_bytes"]), int(operation["value_bytes"]), int(operation["end_bytes"])
@@ -93,7 +94,7 @@ def message_bytes(operations: Any, count: int, method: int) -> int:
 
 
 @kernel
-def write_message(operations: Any, count: int, method: int, payload: Any, buf: Any, at: int) -> int:
+def write_message(operations: Table[Operation], count: int, method: int, payload: Buffer, buf: Buffer, at: int) -> int:
     """Write the request's message. Returns its end."""
     operation = operations[0]
     key_at, key = int(operation["key_at"]), int(operation["key_bytes"])
@@ -124,7 +125,7 @@ def write_message(operations: Any, count: int, method: int, payload: Any, buf: A
 
 
 @kernel
-def write_branch_put(operation: Any, payload: Any, buf: Any, at: int) -> int:
+def write_branch_put(operation: Operation, payload: Buffer, buf: Buffer, at: int) -> int:
     """A put in the success branch of a transaction."""
     key, value = int(operation["key_bytes"]), int(operation["value_bytes"])
     size = etcd_requests.put_bytes(key, value, 0)
@@ -134,7 +135,7 @@ def write_branch_put(operation: Any, payload: Any, buf: Any, at: int) -> int:
 
 
 @kernel
-def write_compare_and_put(operation: Any, payload: Any, buf: Any, at: int) -> int:
+def write_compare_and_put(operation: Operation, payload: Buffer, buf: Buffer, at: int) -> int:
     """The transaction of a compare-and-swap: put if the key's mod revision is as expected (0: there is no key)."""
     mod, key, expected = etcd_requests.MOD, int(operation["key_bytes"]), int(operation["expected"])
     at = write_length(buf, at, 1, etcd_requests.compare_bytes(mod, 0, key, expected))
@@ -144,7 +145,7 @@ def write_compare_and_put(operation: Any, payload: Any, buf: Any, at: int) -> in
 
 @kernel
 def start_call(
-    link: Any, shared: Any, tx: Any, at: int, slot: int, kind: int, step: int, method: int
+    link: Link, shared: Shared, tx: Buffer, at: int, slot: int, kind: int, step: int, method: int
 ) -> tuple[int, int]:
     """Open a stream and write its HEADERS at ``tx[at:]``: (its place, position behind them); (-1, at): no stream."""
     h2 = link["http2"]
@@ -171,7 +172,7 @@ def start_call(
 
 
 @kernel
-def start_data(h2: Any, place: int, tx: Any, at: int, size: int, flags: int) -> int:
+def start_data(h2: Http2, place: int, tx: Buffer, at: int, size: int, flags: int) -> int:
     """Write the head of a DATA frame for a message of ``size`` bytes and count the windows down.
 
     Returns where in tx the message goes.
@@ -185,7 +186,7 @@ def start_data(h2: Any, place: int, tx: Any, at: int, size: int, flags: int) -> 
 
 
 @kernel
-def start_large(link: Any, place: int, buffer: int, size: int) -> None:
+def start_large(link: Link, place: int, buffer: int, size: int) -> None:
     """The message of ``size`` bytes that lies in the pool at ``buffer`` behind its prefix is to be sent."""
     link["unary"] += 1
     link["large_place"] = place
@@ -195,14 +196,14 @@ def start_large(link: Any, place: int, buffer: int, size: int) -> None:
 
 
 @kernel
-def window_of_large(link: Any) -> int:
+def window_of_large(link: Link) -> int:
     """How much of the large message under way the peer would take now."""
     h2 = link["http2"]
     return min(int(h2["send_window"]), int(h2["streams"][int(link["large_place"])]["send_window"]))
 
 
 @kernel
-def pump_large(link: Any, shared: Any, arena: Any, tx: Any, at: int, end: int) -> int:
+def pump_large(link: Link, shared: Shared, arena: Buffer, tx: Buffer, at: int, end: int) -> int:
     """Write of the large message under way what windows and ``tx[at:end]`` allow. Returns the position behind it."""
     place = int(link["large_place"])
     if place < 0:
@@ -230,7 +231,7 @@ def pump_large(link: Any, shared: Any, arena: Any, tx: Any, at: int, end: int) -
 
 
 @kernel
-def drop_large(link: Any, shared: Any, arena: Any) -> None:
+def drop_large(link: Link, shared: Shared, arena: Buffer) -> None:
     """The large message under way is sent, or no longer wanted."""
     if link["large_place"] >= 0:
         grpc_pool.give(shared["pool"], arena, int(link["large_at"]), int(link["large_size"]))
@@ -238,7 +239,7 @@ def drop_large(link: Any, shared: Any, arena: Any) -> None:
 
 
 @kernel
-def keep_alive_fits(link: Any, body: int) -> bool:
+def keep_alive_fits(link: Link, body: int) -> bool:
     """Whether a keep-alive may be sent now: room in the ring of their slots, and in the windows."""
     h2 = link["http2"]
     if link["keep_alives_sent"] - link["keep_alives_answered"] >= h2["ring"] or link["keep_alive_code"] != 0:
@@ -251,7 +252,7 @@ def keep_alive_fits(link: Any, body: int) -> bool:
 
 
 @kernel
-def write_keep_alive(link: Any, shared: Any, tx: Any, at: int, slot: int, lease_id: int) -> int:
+def write_keep_alive(link: Link, shared: Shared, tx: Buffer, at: int, slot: int, lease_id: int) -> int:
     """A keep-alive onto the connection's one stream of them; answers come in the same order.
 
     Returns the position behind it, or ``at`` when no stream can be opened.

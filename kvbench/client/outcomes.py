@@ -1,8 +1,8 @@
 """OUTCOME records, which every protocol's client appends to its caller's array."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Table
+from kvbench.ops.request_records import Outcome
 
 NOT_TAKEN = -1
 """``count`` of an outcome that says UNAVAILABLE because the server had not begun with the request, and never will."""
@@ -10,7 +10,7 @@ NOT_TAKEN = -1
 
 @kernel
 def append(
-    outcomes: Any, count: int, slot: int, kind: int, code: int, revision: int, found: int, next_step: int
+    outcomes: Table[Outcome], count: int, slot: int, kind: int, code: int, revision: int, found: int, next_step: int
 ) -> int:
     """Write an OUTCOME at position ``count``; its other fields say nothing yet. Returns the new count."""
     outcome = outcomes[count]

@@ -4,8 +4,6 @@ What each operation is on the wire stands in ``client.operations``; sessions and
 watches in ``client.zookeeper_watch``.
 """
 
-from typing import Any
-
 from kvbench.client.zookeeper_queue import answered, finish, put_outcome
 from kvbench.client.zookeeper_receive import answer
 from kvbench.client.zookeeper_records import (
@@ -38,7 +36,10 @@ from kvbench.client.zookeeper_session import (
 from kvbench.client.zookeeper_submit import TXN, submit_multi, submit_operation
 from kvbench.client.zookeeper_watch import WATCH, ask_due, hand_out, settle, submit_watch, watches_lost
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Table
+from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
+from kvbench.ops.request_records import Operation, Outcome
 from kvbench.wire import jute, zookeeper_replies
 
 __all__ = [
@@ -64,7 +65,7 @@ _PLACES = 2
 
 
 @kernel
-def opened(client: Any, net: Any, connection: int, now: int) -> int:
+def opened(client: ZooKeeperClient, net: Net, connection: int, now: int) -> int:
     """TCP is up: ask for a session, the former one if there was one. With lease_sessions: ready as it is."""
     state = client.sessions[connection]
     state["next_xid"] = 1
@@ -81,7 +82,14 @@ def opened(client: Any, net: Any, connection: int, now: int) -> int:
 
 @kernel
 def submit(
-    client: Any, net: Any, connection: int, slot: int, operations: Any, count: int, payload: Any, now: int
+    client: ZooKeeperClient,
+    net: Net,
+    connection: int,
+    slot: int,
+    operations: Table[Operation],
+    count: int,
+    payload: Buffer,
+    now: int,
 ) -> int:
     """Encode ``operations[0:count]`` as the request of ``slot``: 1 accepted, 0 blocked, negative: -ErrorCode."""
     operation = operations[0]
@@ -102,7 +110,7 @@ def submit(
 
 
 @kernel
-def receive(client: Any, net: Any, connection: int, now: int, outcomes: Any, count: int) -> int:
+def receive(client: ZooKeeperClient, net: Net, connection: int, now: int, outcomes: Table[Outcome], count: int) -> int:
     """Decode what was read. Returns the new number of outcomes, or a negative code: the connection is to be broken."""
     state = client.sessions[connection]
     record = net.connections[connection]
@@ -146,7 +154,9 @@ def receive(client: Any, net: Any, connection: int, now: int, outcomes: Any, cou
 
 
 @kernel
-def receive_large(client: Any, net: Any, connection: int, at: int, size: int, outcomes: Any, count: int) -> int:
+def receive_large(
+    client: ZooKeeperClient, net: Net, connection: int, at: int, size: int, outcomes: Table[Outcome], count: int
+) -> int:
     """The beginning of an answer that the read buffer cannot hold: its request ends, the rest will be skipped."""
     state = client.sessions[connection]
     if state["phase"] != ATTACHED:
@@ -173,7 +183,7 @@ def receive_large(client: Any, net: Any, connection: int, at: int, size: int, ou
 
 
 @kernel
-def cancel(client: Any, net: Any, connection: int, slot: int, now: int) -> int:
+def cancel(client: ZooKeeperClient, net: Net, connection: int, slot: int, now: int) -> int:
     """The request timed out: it keeps its place, so that answers still match, and its answer is dropped."""
     state = client.sessions[connection]
     base, mask = connection * client.ring_size, client.ring_size - 1
@@ -192,7 +202,7 @@ def cancel(client: Any, net: Any, connection: int, slot: int, now: int) -> int:
 
 
 @kernel
-def tick(client: Any, net: Any, connection: int, now: int) -> int:
+def tick(client: ZooKeeperClient, net: Net, connection: int, now: int) -> int:
     """Ping when nothing was sent for a third of the session's time-out. Leases live by LEASE_KEEP_ALIVE alone."""
     state = client.sessions[connection]
     record = net.connections[connection]
@@ -216,7 +226,7 @@ def tick(client: Any, net: Any, connection: int, now: int) -> int:
 
 
 @kernel
-def lost(client: Any, net: Any, connection: int, outcomes: Any, count: int) -> int:
+def lost(client: ZooKeeperClient, net: Net, connection: int, outcomes: Table[Outcome], count: int) -> int:
     """The connection is gone: CONNECTION_LOST for each request on it, the session kept for the next connection.
 
     Returns the new number of outcomes. When they are full, ``more`` is set: empty them and call again.
@@ -254,7 +264,7 @@ def lost(client: Any, net: Any, connection: int, outcomes: Any, count: int) -> i
 
 
 @kernel
-def close_session(client: Any, net: Any, connection: int, now: int) -> int:
+def close_session(client: ZooKeeperClient, net: Net, connection: int, now: int) -> int:
     """Before the connection is closed for good: tell the server, which else keeps the session until it expires.
 
     Returns 1: flush and wait for the peer to close; 0: there is no session to close, or no room to say so.

@@ -1,14 +1,15 @@
 """Requests in flight on a connection to ZooKeeper, in the order of their answers; outcomes; error codes."""
 
-from typing import Any
-
 import numpy as np
 
 from kvbench.client.outcomes import append
-from kvbench.client.zookeeper_records import DONE, PING, XID_MISMATCH
+from kvbench.client.zookeeper_records import DONE, PING, XID_MISMATCH, InFlight, Session
 from kvbench.jit import kernel
+from kvbench.jit.records import Table
 from kvbench.net import table
+from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
+from kvbench.ops.request_records import Outcome
 from kvbench.wire import jute
 
 _ZK_OTHER = int(ErrorCode.ZK_OTHER)
@@ -46,7 +47,7 @@ def error_code(error: int) -> int:
 
 
 @kernel
-def write_position(net: Any, state: Any, ring_size: int, connection: int, need: int, requests: int) -> int:
+def write_position(net: Net, state: Session, ring_size: int, connection: int, need: int, requests: int) -> int:
     """Where in ``net.tx`` a frame of at most ``need`` bytes can be written, -1: no room for it or for the requests.
 
     ``state`` is the connection's SESSION. One byte more than ``need`` may be written.
@@ -59,14 +60,14 @@ def write_position(net: Any, state: Any, ring_size: int, connection: int, need: 
 
 
 @kernel
-def written(net: Any, connection: int, end: int) -> None:
+def written(net: Net, connection: int, end: int) -> None:
     """A frame was written that ends at ``end`` in ``net.tx``."""
     net.connections[connection]["tx_end"] = end - connection * net.tx_bytes
     table.mark_dirty(net, connection)
 
 
 @kernel
-def next_xid(state: Any) -> int:
+def next_xid(state: Session) -> int:
     """The xid of the next request: 1 to 2**31 - 1, then 1 again."""
     xid = int(state["next_xid"])
     state["next_xid"] = xid + 1 if xid < 0x7FFFFFFF else 1
@@ -74,7 +75,17 @@ def next_xid(state: Any) -> int:
 
 
 @kernel
-def push(ring: Any, base: int, mask: int, state: Any, action: int, slot: int, kind: int, step: int, index: int) -> None:
+def push(
+    ring: Table[InFlight],
+    base: int,
+    mask: int,
+    state: Session,
+    action: int,
+    slot: int,
+    kind: int,
+    step: int,
+    index: int,
+) -> None:
     """Append to the requests in flight, ``ring[base : base + mask + 1]``; ``write_position`` has seen to the room."""
     tail = int(state["tail"])
     entry = ring[base + (tail & mask)]
@@ -88,7 +99,7 @@ def push(ring: Any, base: int, mask: int, state: Any, action: int, slot: int, ki
 
 
 @kernel
-def answered(ring: Any, base: int, mask: int, state: Any, xid: int) -> int:
+def answered(ring: Table[InFlight], base: int, mask: int, state: Session, xid: int) -> int:
     """The position in ``ring`` of the request that the answer ``xid`` belongs to, or XID_MISMATCH."""
     position = int(state["head"])
     if xid == jute.XID_PING:
@@ -109,7 +120,7 @@ def answered(ring: Any, base: int, mask: int, state: Any, xid: int) -> int:
 
 
 @kernel
-def finish(ring: Any, base: int, mask: int, state: Any, position: int) -> None:
+def finish(ring: Table[InFlight], base: int, mask: int, state: Session, position: int) -> None:
     """Take the request at ``ring[position]`` out: it keeps its place until those before it are answered."""
     ring[position]["action"] = DONE
     head, tail = int(state["head"]), int(state["tail"])
@@ -124,7 +135,7 @@ def finish(ring: Any, base: int, mask: int, state: Any, position: int) -> None:
 
 @kernel
 def put_outcome(
-    outcomes: Any, count: int, slot: int, kind: int, code: int, revision: int, found: int, next_step: int
+    outcomes: Table[Outcome], count: int, slot: int, kind: int, code: int, revision: int, found: int, next_step: int
 ) -> int:
     """Append an OUTCOME. Returns the new count. A ``slot`` of -1 (nobody's request any more) appends nothing."""
     if slot < 0:

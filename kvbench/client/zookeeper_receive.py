@@ -3,8 +3,6 @@
 An outcome's ``revision`` is the node's version plus 1 where the answer tells it (0: no such node), else the zxid.
 """
 
-from typing import Any
-
 from kvbench.client.zookeeper_queue import answered, error_code, finish, put_outcome
 from kvbench.client.zookeeper_records import (
     CHILDREN,
@@ -19,14 +17,20 @@ from kvbench.client.zookeeper_records import (
     SYNC,
     WATCH_EXISTS,
     WATCH_READ,
+    InFlight,
+    ZooKeeperClient,
 )
 from kvbench.client.zookeeper_session import attach, forget_session, lease_created
 from kvbench.client.zookeeper_submit import CAS, INSERT, MAKE_PARENT, READ_MODIFY_WRITE, TXN, TXN_MEMBER_BITS, set_known
 from kvbench.client.zookeeper_watch import notified, watch_answered
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers, Table
+from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
+from kvbench.ops.request_records import Outcome
 from kvbench.rt.buffer import load_le64
 from kvbench.wire import jute, zookeeper_replies
+from kvbench.wire.zookeeper_replies import Reply
 
 _COMPARE_FAILED = int(ErrorCode.COMPARE_FAILED)
 GUESSES_MAX = 16
@@ -34,7 +38,7 @@ GUESSES_MAX = 16
 
 
 @kernel
-def create_answered(known: Any, reply: Any, entry: Any, outcomes: Any, count: int) -> int:
+def create_answered(known: Numbers, reply: Reply, entry: InFlight, outcomes: Table[Outcome], count: int) -> int:
     """create: of a put, an insert, a compare-and-swap on a missing node, or a directory."""
     error = int(reply["error"])
     slot, kind, step = int(entry["slot"]), int(entry["kind"]), int(entry["step"])
@@ -54,7 +58,9 @@ def create_answered(known: Any, reply: Any, entry: Any, outcomes: Any, count: in
 
 
 @kernel
-def set_answered(known: Any, rx: Any, reply: Any, entry: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def set_answered(
+    known: Numbers, rx: Buffer, reply: Reply, entry: InFlight, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """setData: of a put or a compare-and-swap."""
     error = int(reply["error"])
     slot, kind, step = int(entry["slot"]), int(entry["kind"]), int(entry["step"])
@@ -74,7 +80,9 @@ def set_answered(known: Any, rx: Any, reply: Any, entry: Any, at: int, end: int,
 
 
 @kernel
-def get_answered(known: Any, rx: Any, reply: Any, entry: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def get_answered(
+    known: Numbers, rx: Buffer, reply: Reply, entry: InFlight, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """getData: of a get, or the first step of a compare-and-swap or read-modify-write."""
     error = int(reply["error"])
     slot, kind = int(entry["slot"]), int(entry["kind"])
@@ -105,7 +113,9 @@ def get_answered(known: Any, rx: Any, reply: Any, entry: Any, at: int, end: int,
 
 
 @kernel
-def children_answered(rx: Any, reply: Any, entry: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def children_answered(
+    rx: Buffer, reply: Reply, entry: InFlight, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """getChildren2: every child of a directory, whatever the limit asked for. A missing directory has none."""
     error = int(reply["error"])
     slot, kind = int(entry["slot"]), int(entry["kind"])
@@ -121,7 +131,7 @@ def children_answered(rx: Any, reply: Any, entry: Any, at: int, end: int, outcom
 
 
 @kernel
-def delete_answered(known: Any, reply: Any, entry: Any, outcomes: Any, count: int) -> int:
+def delete_answered(known: Numbers, reply: Reply, entry: InFlight, outcomes: Table[Outcome], count: int) -> int:
     """delete: a node that was not there is deleted with count 0."""
     error = int(reply["error"])
     found = 1 if error == 0 else 0
@@ -142,7 +152,9 @@ def delete_answered(known: Any, reply: Any, entry: Any, outcomes: Any, count: in
 
 
 @kernel
-def multi_answered(rx: Any, reply: Any, entry: Any, at: int, end: int, outcomes: Any, count: int) -> int:
+def multi_answered(
+    rx: Buffer, reply: Reply, entry: InFlight, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """multi: all or nothing. A wrong guess about one member makes the whole transaction be tried again."""
     error = int(reply["error"])
     slot, members, step = int(entry["slot"]), entry["key_index"], int(entry["step"])
@@ -164,7 +176,14 @@ def multi_answered(rx: Any, reply: Any, entry: Any, at: int, end: int, outcomes:
 
 @kernel
 def answer_rare(
-    client: Any, net: Any, connection: int, position: int, at: int, end: int, outcomes: Any, count: int
+    client: ZooKeeperClient,
+    net: Net,
+    connection: int,
+    position: int,
+    at: int,
+    end: int,
+    outcomes: Table[Outcome],
+    count: int,
 ) -> int:
     """Answers that are no read or write of data: watches, leases, pings, and the sync before a read."""
     entry = client.ring[position]
@@ -190,7 +209,9 @@ def answer_rare(
 
 
 @kernel
-def answer(client: Any, net: Any, connection: int, at: int, end: int, outcomes: Any, count: int) -> int:
+def answer(
+    client: ZooKeeperClient, net: Net, connection: int, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """One whole frame at ``at`` of an attached session. Returns the new number of outcomes, or a negative code."""
     reply = client.reply[0]
     state = client.sessions[connection]

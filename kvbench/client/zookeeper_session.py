@@ -7,8 +7,6 @@ on such a connection (preparing the key space) use the lease's session, or open 
 and the connection with it, before a lease is granted.
 """
 
-from typing import Any
-
 from kvbench.client.zookeeper_queue import error_code, next_xid, push, put_outcome, write_position, written
 from kvbench.client.zookeeper_records import (
     ATTACHED,
@@ -22,10 +20,15 @@ from kvbench.client.zookeeper_records import (
     LEASE_SUFFIX_BYTES,
     PING,
     SESSION_EXPIRED,
+    Session,
+    ZooKeeperClient,
 )
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Table
+from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
+from kvbench.ops.request_records import Operation, Outcome
 from kvbench.rt.buffer import copy, fill
 from kvbench.wire import jute, zookeeper_replies, zookeeper_requests
 
@@ -41,7 +44,7 @@ TIMEOUT_MS_MAX = (1 << 31) - 1
 
 
 @kernel
-def forget_session(texts: Any, state: Any, connection: int) -> None:
+def forget_session(texts: Buffer, state: Session, connection: int) -> None:
     """The next handshake opens a new session."""
     state["session_id"] = 0
     state["last_zxid"] = 0
@@ -49,7 +52,7 @@ def forget_session(texts: Any, state: Any, connection: int) -> None:
 
 
 @kernel
-def greet(client: Any, net: Any, connection: int, timeout_ms: int) -> int:
+def greet(client: ZooKeeperClient, net: Net, connection: int, timeout_ms: int) -> int:
     """Send ConnectRequest for the session known, or for a new one. Returns 1, or 0 without room.
 
     A time-out beyond what the protocol can say (25 days) becomes the longest that it can.
@@ -68,7 +71,9 @@ def greet(client: Any, net: Any, connection: int, timeout_ms: int) -> int:
 
 
 @kernel
-def receive_greeting(client: Any, net: Any, connection: int, at: int, end: int, outcomes: Any, count: int) -> int:
+def receive_greeting(
+    client: ZooKeeperClient, net: Net, connection: int, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
     """ConnectResponse. Returns the new number of outcomes, or a negative code."""
     state = client.sessions[connection]
     answer = client.reply[0]
@@ -95,7 +100,7 @@ def receive_greeting(client: Any, net: Any, connection: int, at: int, end: int, 
 
 
 @kernel
-def attach(client: Any, net: Any, connection: int, error: int, outcomes: Any, count: int) -> int:
+def attach(client: ZooKeeperClient, net: Net, connection: int, error: int, outcomes: Table[Outcome], count: int) -> int:
     """The session is usable, unless the credentials were refused. Returns the new number of outcomes or a code."""
     state = client.sessions[connection]
     if error != 0:
@@ -116,7 +121,7 @@ def attach(client: Any, net: Any, connection: int, error: int, outcomes: Any, co
 
 
 @kernel
-def leave(client: Any, net: Any, connection: int, slot: int) -> int:
+def leave(client: ZooKeeperClient, net: Net, connection: int, slot: int) -> int:
     """Send closeSession, after which the server closes the connection. Returns 1, or 0 without room."""
     state = client.sessions[connection]
     at = write_position(net, state, client.ring_size, connection, zookeeper_requests.PING_BYTES, 1)
@@ -129,7 +134,7 @@ def leave(client: Any, net: Any, connection: int, slot: int) -> int:
 
 
 @kernel
-def ping(client: Any, net: Any, connection: int, slot: int) -> int:
+def ping(client: ZooKeeperClient, net: Net, connection: int, slot: int) -> int:
     """Send a ping. Returns 1, or 0 without room."""
     state = client.sessions[connection]
     at = write_position(net, state, client.ring_size, connection, zookeeper_requests.PING_BYTES, 1)
@@ -142,7 +147,9 @@ def ping(client: Any, net: Any, connection: int, slot: int) -> int:
 
 
 @kernel
-def submit_lease(client: Any, net: Any, connection: int, slot: int, operation: Any, payload: Any) -> int:
+def submit_lease(
+    client: ZooKeeperClient, net: Net, connection: int, slot: int, operation: Operation, payload: Buffer
+) -> int:
     """A lease operation on a client with ``lease_sessions``: 1 accepted, 0 blocked, negative: -ErrorCode."""
     state = client.sessions[connection]
     kind = int(operation["kind"])
@@ -173,7 +180,7 @@ def submit_lease(client: Any, net: Any, connection: int, slot: int, operation: A
 
 
 @kernel
-def open_ordinary(client: Any, net: Any, connection: int) -> None:
+def open_ordinary(client: ZooKeeperClient, net: Net, connection: int) -> None:
     """With ``lease_sessions``: an operation that is not about leases needs a session, unless one is open."""
     state = client.sessions[connection]
     if state["phase"] == DETACHED:
@@ -183,7 +190,9 @@ def open_ordinary(client: Any, net: Any, connection: int) -> None:
 
 
 @kernel
-def create_ephemeral(client: Any, net: Any, connection: int, slot: int, operation: Any, payload: Any) -> int:
+def create_ephemeral(
+    client: ZooKeeperClient, net: Net, connection: int, slot: int, operation: Operation, payload: Buffer
+) -> int:
     """A lease's znode: the key, a dash and the session id in hexadecimal. Returns as ``submit_lease`` does."""
     key_bytes = int(operation["key_bytes"])
     value_at, value_bytes = int(operation["value_at"]), int(operation["value_bytes"])
@@ -212,7 +221,9 @@ def create_ephemeral(client: Any, net: Any, connection: int, slot: int, operatio
 
 
 @kernel
-def lease_created(client: Any, net: Any, connection: int, slot: int, outcomes: Any, count: int) -> int:
+def lease_created(
+    client: ZooKeeperClient, net: Net, connection: int, slot: int, outcomes: Table[Outcome], count: int
+) -> int:
     """The answer to a lease's create. A lease that failed, or that nobody waits for, gives its session back."""
     state = client.sessions[connection]
     reply = client.reply[0]

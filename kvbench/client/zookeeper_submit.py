@@ -5,13 +5,14 @@ says that the guess was wrong. Steps of a put: 0 by guess, odd setData, even cre
 read-modify-write's step 0 is a read; ``expected`` in later steps is the version read plus 1, 0: the node was missing.
 """
 
-from typing import Any
-
 from kvbench.client.zookeeper_queue import next_xid, push, write_position, written
-from kvbench.client.zookeeper_records import CHILDREN, CREATE, DELETE, MULTI, READ, SET, SYNC
+from kvbench.client.zookeeper_records import CHILDREN, CREATE, DELETE, MULTI, READ, SET, SYNC, ZooKeeperClient
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers, Table
+from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
+from kvbench.ops.request_records import Operation
 from kvbench.rt import bitmap
 from kvbench.wire import jute, zookeeper_requests
 
@@ -30,20 +31,20 @@ TXN_MEMBER_BITS = 20
 
 
 @kernel
-def is_known(known: Any, key_index: int) -> bool:
+def is_known(known: Numbers, key_index: int) -> bool:
     """Whether the node of a key is believed to exist."""
     return bitmap.is_set(known, 2 * key_index)
 
 
 @kernel
-def set_known(known: Any, key_index: int, exists: int) -> None:
+def set_known(known: Numbers, key_index: int, exists: int) -> None:
     """Note whether the node of a key exists: UNKNOWN, KNOWN or ASSUMED."""
     bitmap.change(known, 2 * key_index, 0 if exists == UNKNOWN else 1)
     bitmap.change(known, 2 * key_index + 1, 1 if exists == ASSUMED else 0)
 
 
 @kernel
-def action_of(known: Any, operation: Any) -> int:
+def action_of(known: Numbers, operation: Operation) -> int:
     """What an operation's step sends, -1: nothing that this client knows."""
     kind, step = int(operation["kind"]), int(operation["step"])
     if kind == PUT or kind == READ_MODIFY_WRITE:
@@ -66,7 +67,7 @@ def action_of(known: Any, operation: Any) -> int:
 
 
 @kernel
-def directory_bytes(payload: Any, key_at: int, key_bytes: int) -> int:
+def directory_bytes(payload: Buffer, key_at: int, key_bytes: int) -> int:
     """Length of a directory's key without the slashes at its end, which ZooKeeper's paths must not have."""
     while key_bytes > 0 and payload[key_at + key_bytes - 1] == 47:
         key_bytes -= 1
@@ -74,7 +75,9 @@ def directory_bytes(payload: Any, key_at: int, key_bytes: int) -> int:
 
 
 @kernel
-def submit_operation(client: Any, net: Any, connection: int, slot: int, operation: Any, payload: Any) -> int:
+def submit_operation(
+    client: ZooKeeperClient, net: Net, connection: int, slot: int, operation: Operation, payload: Buffer
+) -> int:
     """Encode one operation that is no transaction: 1 accepted, 0 blocked, negative: -ErrorCode."""
     kind = int(operation["kind"])
     action = action_of(client.known, operation)
@@ -123,7 +126,7 @@ def submit_operation(client: Any, net: Any, connection: int, slot: int, operatio
 
 
 @kernel
-def learn(known: Any, operations: Any, count: int, step: int) -> None:
+def learn(known: Numbers, operations: Table[Operation], count: int, step: int) -> None:
     """The last attempt of a transaction failed: it created nothing, and taught whether one member's node exists."""
     for i in range(1, count):
         key_index = operations[i]["key_index"]
@@ -135,7 +138,15 @@ def learn(known: Any, operations: Any, count: int, step: int) -> None:
 
 
 @kernel
-def submit_multi(client: Any, net: Any, connection: int, slot: int, operations: Any, count: int, payload: Any) -> int:
+def submit_multi(
+    client: ZooKeeperClient,
+    net: Net,
+    connection: int,
+    slot: int,
+    operations: Table[Operation],
+    count: int,
+    payload: Buffer,
+) -> int:
     """A TXN and its members as one multi: 1 accepted, 0 blocked, negative: -ErrorCode.
 
     The nodes that it creates are taken to exist from now on, until it is tried again.

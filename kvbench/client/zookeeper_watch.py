@@ -8,15 +8,29 @@ the connection was lost in between. Several watchers of one path on one connecti
 gets every event. A deletion is no event: it has no value to tell when it was sent.
 """
 
-from typing import Any
-
 from kvbench.client.zookeeper_queue import error_code, next_xid, push, put_outcome, write_position, written
-from kvbench.client.zookeeper_records import CHECKING, DUE_CHECK, DUE_READ, IDLE, READING, WATCH_EXISTS, WATCH_READ
+from kvbench.client.zookeeper_records import (
+    CHECKING,
+    DUE_CHECK,
+    DUE_READ,
+    IDLE,
+    READING,
+    WATCH_EXISTS,
+    WATCH_READ,
+    InFlight,
+    Session,
+    Watch,
+    ZooKeeperClient,
+)
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Table
+from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
+from kvbench.ops.request_records import Operation, Outcome
 from kvbench.rt.buffer import copy, equal, load_be64, load_le64
 from kvbench.wire import jute, zookeeper_replies, zookeeper_requests
+from kvbench.wire.zookeeper_replies import Reply
 
 WATCH = int(Kind.WATCH)
 _REQUEST_TOO_LARGE = int(ErrorCode.REQUEST_TOO_LARGE)
@@ -24,7 +38,7 @@ _RESOURCE_EXHAUSTED = int(ErrorCode.RESOURCE_EXHAUSTED)
 
 
 @kernel
-def find_watch(client: Any, first: int, key: Any, key_at: int, key_bytes: int) -> int:
+def find_watch(client: ZooKeeperClient, first: int, key: Buffer, key_at: int, key_bytes: int) -> int:
     """The watch of a key in the chain that begins with ``first``, or -1."""
     position = first
     while position >= 0:
@@ -37,7 +51,7 @@ def find_watch(client: Any, first: int, key: Any, key_at: int, key_bytes: int) -
 
 
 @kernel
-def new_watch(client: Any, session: Any, key: Any, key_at: int, key_bytes: int) -> int:
+def new_watch(client: ZooKeeperClient, session: Session, key: Buffer, key_at: int, key_bytes: int) -> int:
     """Take a free watch for a key. Returns its position, or -1: there is none left."""
     for position in range(len(client.watches)):
         watch = client.watches[position]
@@ -53,7 +67,9 @@ def new_watch(client: Any, session: Any, key: Any, key_at: int, key_bytes: int) 
 
 
 @kernel
-def submit_watch(client: Any, net: Any, connection: int, slot: int, operation: Any, payload: Any) -> int:
+def submit_watch(
+    client: ZooKeeperClient, net: Net, connection: int, slot: int, operation: Operation, payload: Buffer
+) -> int:
     """One watcher of one key: 1 accepted, 0 blocked (another one of the same key is on its way), -ErrorCode."""
     key_at, key_bytes = int(operation["key_at"]), int(operation["key_bytes"])
     if key_bytes > client.key_bytes_max:
@@ -76,7 +92,7 @@ def submit_watch(client: Any, net: Any, connection: int, slot: int, operation: A
 
 
 @kernel
-def ask(client: Any, net: Any, connection: int, position: int, state: int) -> None:
+def ask(client: ZooKeeperClient, net: Net, connection: int, position: int, state: int) -> None:
     """Send getData (``state`` READING) or exists (CHECKING) with watch, or note that it is due."""
     watch = client.watches[position]
     key_bytes = int(watch["key_bytes"])
@@ -100,7 +116,7 @@ def ask(client: Any, net: Any, connection: int, position: int, state: int) -> No
 
 
 @kernel
-def ask_due(client: Any, net: Any, connection: int) -> None:
+def ask_due(client: ZooKeeperClient, net: Net, connection: int) -> None:
     """Send what is due, as far as there is room."""
     session = client.sessions[connection]
     position = int(session["watch_first"])
@@ -116,7 +132,7 @@ def ask_due(client: Any, net: Any, connection: int) -> None:
 
 
 @kernel
-def notified(client: Any, net: Any, connection: int, at: int, end: int) -> int:
+def notified(client: ZooKeeperClient, net: Net, connection: int, at: int, end: int) -> int:
     """A notification's record at ``at``. Returns 0, or a JuteError."""
     event = client.reply[0]
     size = zookeeper_replies.decode_event(net.rx, at, end, event)
@@ -137,7 +153,9 @@ def notified(client: Any, net: Any, connection: int, at: int, end: int) -> int:
 
 
 @kernel
-def settle(client: Any, net: Any, connection: int, position: int, outcomes: Any, count: int, code: int) -> int:
+def settle(
+    client: ZooKeeperClient, net: Net, connection: int, position: int, outcomes: Table[Outcome], count: int, code: int
+) -> int:
     """A watch's request is over: give the first outcome if it is owed, and read again if a notification came."""
     watch = client.watches[position]
     if watch["registering"] == 1:
@@ -161,7 +179,7 @@ def settle(client: Any, net: Any, connection: int, position: int, outcomes: Any,
 
 
 @kernel
-def note_read(session: Any, watch: Any, rx: Any, reply: Any) -> None:
+def note_read(session: Session, watch: Watch, rx: Buffer, reply: Reply) -> None:
     """A watch's value was read: when it is another one than last time, an event for all who watched it."""
     stat_at = int(reply["stat_at"])
     mzxid = load_be64(rx, stat_at + zookeeper_replies.STAT_MZXID_AT)
@@ -179,7 +197,14 @@ def note_read(session: Any, watch: Any, rx: Any, reply: Any) -> None:
 
 @kernel
 def watch_answered(
-    client: Any, net: Any, connection: int, entry: Any, at: int, end: int, outcomes: Any, count: int
+    client: ZooKeeperClient,
+    net: Net,
+    connection: int,
+    entry: InFlight,
+    at: int,
+    end: int,
+    outcomes: Table[Outcome],
+    count: int,
 ) -> int:
     """The answer to a watch's getData or exists, its record at ``at``. Returns the new number of outcomes or a code.
 
@@ -207,7 +232,7 @@ def watch_answered(
 
 
 @kernel
-def hand_out(session: Any, outcomes: Any, count: int) -> int:
+def hand_out(session: Session, outcomes: Table[Outcome], count: int) -> int:
     """Give the event at hand to the watchers that have not had it, as far as there is room."""
     while session["events_left"] > 0 and count < len(outcomes):
         count = put_outcome(outcomes, count, 0, WATCH, 0, session["event_revision"], session["event_changes"], 0)
@@ -219,7 +244,7 @@ def hand_out(session: Any, outcomes: Any, count: int) -> int:
 
 
 @kernel
-def watches_lost(watches: Any, session: Any) -> None:
+def watches_lost(watches: Table[Watch], session: Session) -> None:
     """The connection is gone: watches that stood are due to be read again; others are forgotten."""
     session["watches_due"] = 0
     position = int(session["watch_first"])

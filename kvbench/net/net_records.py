@@ -2,12 +2,13 @@
 
 import platform
 from enum import IntEnum
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 import numpy as np
 import numpy.typing as npt
 
 from kvbench.jit import bundle
+from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, dtype_of
 from kvbench.rt import libc
 
 
@@ -24,33 +25,33 @@ class State(IntEnum):
 
 CLOSED, CONNECTING, OPEN = int(State.CLOSED), int(State.CONNECTING), int(State.OPEN)
 
-CONNECTION = np.dtype(
-    [
-        ("fd", np.int32),  # -1: none
-        ("state", np.int32),  # State
-        ("ready", np.int32),  # 1: the protocol may submit requests
-        ("endpoint", np.int32),  # which address
-        ("rx_start", np.int32),  # unread bytes: rx[base + rx_start : base + rx_end], base = connection * rx_bytes
-        ("rx_end", np.int32),
-        ("tx_start", np.int32),  # unsent bytes: tx[base + tx_start : base + tx_end], base = connection * tx_bytes
-        ("tx_end", np.int32),
-        ("wants_write", np.int32),  # 1: EPOLLOUT is armed; 2: and nothing else (``table.pause``)
-        ("more", np.int32),  # 1: the protocol stopped for lack of outcome space or room in tx; call receive again
-        ("eof", np.int32),  # 1: the peer closed its side
-        ("dirty", np.int32),  # 1: in the list of connections to flush
-        ("failures", np.int32),  # connects that failed in a row
-        ("stamped", np.int32),  # 1: the kernel was asked to note when it receives something; 2: and did
-        ("retry_at_ns", np.int64),
-        ("opened_ns", np.int64),
-        ("last_sent_ns", np.int64),
-        ("last_received_ns", np.int64),
-        ("arrived_ns", np.int64),  # when the kernel received the last that ``table.read_stamped`` read
-        ("bytes_sent", np.int64),
-        ("bytes_received", np.int64),
-        ("reconnects", np.int64),
-    ],
-    align=True,
-)
+
+class Connection(TypedDict):
+    fd: Int32  # -1: none
+    state: Int32  # State
+    ready: Int32  # 1: the protocol may submit requests
+    endpoint: Int32  # which address
+    rx_start: Int32  # unread bytes: rx[base + rx_start : base + rx_end], base = connection * rx_bytes
+    rx_end: Int32
+    tx_start: Int32  # unsent bytes: tx[base + tx_start : base + tx_end], base = connection * tx_bytes
+    tx_end: Int32
+    wants_write: Int32  # 1: EPOLLOUT is armed; 2: and nothing else (``table.pause``)
+    more: Int32  # 1: the protocol stopped for lack of outcome space or room in tx; call receive again
+    eof: Int32  # 1: the peer closed its side
+    dirty: Int32  # 1: in the list of connections to flush
+    failures: Int32  # connects that failed in a row
+    stamped: Int32  # 1: the kernel was asked to note when it receives something; 2: and did
+    retry_at_ns: Int64
+    opened_ns: Int64
+    last_sent_ns: Int64
+    last_received_ns: Int64
+    arrived_ns: Int64  # when the kernel received the last that ``table.read_stamped`` read
+    bytes_sent: Int64
+    bytes_received: Int64
+    reconnects: Int64
+
+
+CONNECTION = dtype_of(Connection)
 
 ADDRESS_BYTES = 28
 """Size of the larger socket address (sockaddr_in6)."""
@@ -60,32 +61,30 @@ ADDRESS_BYTES = 28
 class Net(NamedTuple):
     """A thread's connections and their buffers."""
 
-    connections: npt.NDArray[np.void]
+    connections: Table[Connection]
     """CONNECTION[n]"""
-    rx: npt.NDArray[np.uint8]
+    rx: Buffer
     """uint8[n * rx_bytes]"""
-    tx: npt.NDArray[np.uint8]
+    tx: Buffer
     """uint8[n * tx_bytes]"""
     rx_bytes: int
     tx_bytes: int
-    addresses: npt.NDArray[np.uint8]
+    addresses: Buffer
     """uint8[endpoints * ADDRESS_BYTES]: socket addresses as the kernel wants them"""
-    address_bytes: npt.NDArray[np.int64]
+    address_bytes: Numbers
     """int64[endpoints]: length of each"""
-    events: npt.NDArray[np.uint8]
+    events: Buffer
     """uint8[EVENT_BYTES * most events]: what epoll reports"""
     dirty: npt.NDArray[np.int32]
     """int32[n + 1]: how many connections have something to send, then which"""
-    scratch: npt.NDArray[np.uint8]
+    scratch: Buffer
     """uint8[64] for small call arguments"""
     epoll: npt.NDArray[np.int32]
     """int32[1]: the epoll descriptor"""
-    message: npt.NDArray[np.uint8]
+    message: Buffer
     """uint8[MESSAGE_BYTES]: what recvmsg is called with"""
-    timer: npt.NDArray[np.int64]
+    timer: Numbers
     """int64[2]: descriptor of the timer (-1: none), and the CLOCK_MONOTONIC time in ns that it was set to last"""
-
-
 
 
 def event_layout(machine: str) -> tuple[int, int]:

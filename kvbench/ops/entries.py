@@ -5,11 +5,10 @@ it; the member finds by origin, boot and request who waits for its answer.
 """
 
 from enum import IntEnum
-from typing import Any
-
-import numpy as np
+from typing import TypedDict
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int64, UInt8, UInt16, UInt32, dtype_of
 from kvbench.rt.buffer import load_le32, load_le64, store_le32, store_le64
 
 
@@ -29,25 +28,25 @@ class EntryKind(IntEnum):
 
 NOOP, PUT, DELETE_RANGE, TXN, COMPACT, LEASE_GRANT, LEASE_REVOKE, ALARM = (int(kind) for kind in EntryKind)
 
-ENTRY_PREFIX = np.dtype(
-    [
-        ("kind", np.uint8),  # EntryKind
-        ("origin", np.uint8),  # position of the member whose client waits for the answer, or NO_ORIGIN
-        ("reserved", np.uint16),  # 0
-        ("boot", np.uint32),  # which start of the origin
-        ("request", np.int64),  # the origin's number of the request since that start
-        ("time_ns", np.int64),  # the leader's wall clock when it proposed
-        ("lease_id", np.int64),  # LEASE_GRANT without an id: the one that the leader chose
-    ],
-    align=True,
-)
+
+class EntryPrefix(TypedDict):
+    kind: UInt8  # EntryKind
+    origin: UInt8  # position of the member whose client waits for the answer, or NO_ORIGIN
+    reserved: UInt16  # 0
+    boot: UInt32  # which start of the origin
+    request: Int64  # the origin's number of the request since that start
+    time_ns: Int64  # the leader's wall clock when it proposed
+    lease_id: Int64  # LEASE_GRANT without an id: the one that the leader chose
+
+
+ENTRY_PREFIX = dtype_of(EntryPrefix)
 PREFIX_BYTES = 32
 NO_ORIGIN = 255
 
 
 @kernel
 def write_prefix(
-    buf: Any, at: int, kind: int, origin: int, boot: int, request: int, time_ns: int, lease_id: int
+    buf: Buffer, at: int, kind: int, origin: int, boot: int, request: int, time_ns: int, lease_id: int
 ) -> int:
     """Write PREFIX_BYTES; returns the position behind them."""
     store_le32(buf, at, kind | origin << 8)
@@ -59,36 +58,36 @@ def write_prefix(
 
 
 @kernel
-def kind_of(buf: Any, at: int) -> int:
+def kind_of(buf: Buffer, at: int) -> int:
     """EntryKind of the entry whose prefix is at ``at``."""
     return int(buf[at])
 
 
 @kernel
-def origin_of(buf: Any, at: int) -> int:
+def origin_of(buf: Buffer, at: int) -> int:
     """Position of the member whose client waits, or NO_ORIGIN."""
     return int(buf[at + 1])
 
 
 @kernel
-def boot_of(buf: Any, at: int) -> int:
+def boot_of(buf: Buffer, at: int) -> int:
     """Which start of the origin, 0 .. 2**32 - 1."""
     return load_le32(buf, at + 4)
 
 
 @kernel
-def request_of(buf: Any, at: int) -> int:
+def request_of(buf: Buffer, at: int) -> int:
     """The origin's number of the request."""
     return load_le64(buf, at + 8)
 
 
 @kernel
-def time_of(buf: Any, at: int) -> int:
+def time_of(buf: Buffer, at: int) -> int:
     """The leader's wall clock in ns when it proposed the entry."""
     return load_le64(buf, at + 16)
 
 
 @kernel
-def lease_of(buf: Any, at: int) -> int:
+def lease_of(buf: Buffer, at: int) -> int:
     """The lease id that the leader chose, 0 if none."""
     return load_le64(buf, at + 24)

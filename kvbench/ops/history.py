@@ -1,8 +1,9 @@
 """What clients did and saw, in a form that checkers read: one record an operation."""
 
 from enum import IntEnum
+from typing import TypedDict
 
-import numpy as np
+from kvbench.jit.records import Int32, Int64, dtype_of
 
 
 class Seen(IntEnum):
@@ -41,24 +42,25 @@ NEVER = (1 << 63) - 1
 ABSENT = 0
 """The value of a key that does not exist; every write of a history has a value of its own, from 1 on."""
 
-HISTORY = np.dtype(
-    [
-        ("invoked", np.int64),  # when the client began, any clock that all clients share
-        ("returned", np.int64),  # when the answer came; NEVER with an unknown outcome
-        ("key", np.int64),
-        ("value", np.int64),  # READ, EVENT: what was found; WRITE, CAS: what is written
-        ("expected", np.int64),  # CAS: the value compared with
-        ("revision", np.int64),  # of the answer's header, 0: not told
-        ("found_revision", np.int64),  # READ, EVENT: of what was found, 0: not told
-        ("act", np.int32),  # Act
-        ("seen", np.int32),  # Seen
-        ("client", np.int32),
-        ("member", np.int32),  # which member was asked
-        ("session", np.int64),  # who is never to see an older state than before: one connection to one member
-    ],
-    align=True,
-)
-"""An operation. Intervals are closed: operations that share an instant may be in either order."""
+
+class HistoryRow(TypedDict):
+    """An operation. Intervals are closed: operations that share an instant may be in either order."""
+
+    invoked: Int64  # when the client began, any clock that all clients share
+    returned: Int64  # when the answer came; NEVER with an unknown outcome
+    key: Int64
+    value: Int64  # READ, EVENT: what was found; WRITE, CAS: what is written
+    expected: Int64  # CAS: the value compared with
+    revision: Int64  # of the answer's header, 0: not told
+    found_revision: Int64  # READ, EVENT: of what was found, 0: not told
+    act: Int32  # Act
+    seen: Int32  # Seen
+    client: Int32
+    member: Int32  # which member was asked
+    session: Int64  # who is never to see an older state than before: one connection to one member
+
+
+HISTORY = dtype_of(HistoryRow)
 
 
 class Extent(IntEnum):
@@ -74,24 +76,26 @@ ONE_KEY, REGISTERS, EVERYTHING = (int(extent) for extent in Extent)
 OTHER_KEYS = 1000
 """Keys in no history have numbers from here on."""
 
-WATCHED = np.dtype(
-    [
-        ("span", np.int64),  # position of its SPAN
-        ("revision", np.int64),
-        ("key", np.int64),
-        ("value", np.int64),  # ABSENT: it was deleted
-    ],
-    align=True,
-)
-"""An event, as a watching client saw it; a span's events are in the order in which they came."""
 
-SPAN = np.dtype(
-    [
-        ("extent", np.int64),  # Extent
-        ("key", np.int64),  # ONE_KEY: which
-        ("begin", np.int64),  # the client was to have all events of revisions begin .. end
-        ("end", np.int64),
-    ],
-    align=True,
-)
-"""A stretch of revisions that a client watched without a gap, at one member or at several one after another."""
+class Watched(TypedDict):
+    """An event, as a watching client saw it; a span's events are in the order in which they came."""
+
+    span: Int64  # position of its SPAN
+    revision: Int64
+    key: Int64
+    value: Int64  # ABSENT: it was deleted
+
+
+WATCHED = dtype_of(Watched)
+
+
+class Span(TypedDict):
+    """A stretch of revisions that a client watched without a gap, at one member or at several one after another."""
+
+    extent: Int64  # Extent
+    key: Int64  # ONE_KEY: which
+    begin: Int64  # the client was to have all events of revisions begin .. end
+    end: Int64
+
+
+SPAN = dtype_of(Span)

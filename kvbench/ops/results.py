@@ -5,25 +5,29 @@ it, and neither knows the other.
 """
 
 from dataclasses import dataclass, field, fields
+from typing import TypedDict
 
 import numpy as np
 import numpy.typing as npt
+
+from kvbench.jit.records import Int16, Int32, Int64, Table, dtype_of
 
 WAIT, SERVICE, RESPONSE, ERROR = 0, 1, 2, 3
 """Which time a histogram is of. ERROR is the response time of operations that failed."""
 TIME_NAMES = ("wait", "service", "response", "error")
 
-HISTOGRAM_COUNT = np.dtype(
-    [
-        ("second", np.int32),  # of completion, since the phase's start
-        ("operation", np.int16),  # position in ``operations``
-        ("time", np.int16),  # WAIT, SERVICE, RESPONSE or ERROR
-        ("bucket", np.int32),  # rt.histogram's bucket number
-        ("count", np.int64),
-    ],
-    align=True,
-)
-"""One non-empty bucket of one second's histogram of one time of one operation."""
+
+class HistogramCount(TypedDict):
+    """One non-empty bucket of one second's histogram of one time of one operation."""
+
+    second: Int32  # of completion, since the phase's start
+    operation: Int16  # position in ``operations``
+    time: Int16  # WAIT, SERVICE, RESPONSE or ERROR
+    bucket: Int32  # rt.histogram's bucket number
+    count: Int64
+
+
+HISTOGRAM_COUNT = dtype_of(HistogramCount)
 
 
 @dataclass(frozen=True)
@@ -72,7 +76,7 @@ class PhaseResult:
     """int64[seconds, operations]: successes, by the second their answer came in."""
     errors: npt.NDArray[np.int64]
     """int64[seconds, operations, ERROR_CODES]: failures, by second of failing and ops.errors.ErrorCode."""
-    histograms: npt.NDArray[np.void]
+    histograms: Table[HistogramCount]
     """HISTOGRAM_COUNT[...], sorted by (second, operation, time, bucket)."""
     threads: list[ThreadUse] = field(default_factory=list)
     in_flight_cap: int = 0

@@ -6,11 +6,11 @@ plain ASCII without ``%``, so that a grpc-message needs no escapes.
 """
 
 from enum import IntEnum
-from typing import Any
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.errors import ErrorCode
 from kvbench.rt.buffer import copy
 
@@ -141,7 +141,7 @@ def text_bytes(code: int) -> int:
 
 
 @kernel
-def write_text(buf: Any, at: int, code: int) -> int:
+def write_text(buf: Buffer, at: int, code: int) -> int:
     """Write a StoreError's text; returns the position behind it."""
     size = int(_TEXT_BYTES[FIRST - code])
     copy(buf, at, _TEXT, (FIRST - code) * TEXT_BYTES_MAX, size)

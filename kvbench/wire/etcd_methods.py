@@ -6,13 +6,15 @@ for the table gets literal headers every time.
 """
 
 from enum import IntEnum
-from typing import Any
+from typing import Annotated, TypedDict
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int64, Numbers, dtype_of
 from kvbench.rt.buffer import copy, equal
 from kvbench.wire import hpack
+from kvbench.wire.hpack import HeaderList
 from kvbench.wire.hpack_tables import STATIC_COUNT
 
 
@@ -93,27 +95,29 @@ AUTHORITY_BYTES_MAX = 128
 
 COMMON_BYTES_MAX = AUTHORITY_BYTES_MAX + 128
 
-TABLE = np.dtype(
-    [
-        ("inserted", np.int64),  # entries this end put into the peer's dynamic table
-        ("common", np.int64),  # ``inserted`` when the last common field went in, 0: not yet
-        ("told", np.int64),  # the table size that this end uses, as last told to the peer
-        ("paths", np.int64, (METHODS_SENT,)),  # ``inserted`` when the method's path went in, 0: not yet
-    ],
-    align=True,
-)
-"""The encoder of a connection."""
 
-COMMON = np.dtype(
-    [
-        ("indexed_bytes", np.int64),
-        ("literal_bytes", np.int64),
-        ("indexed", np.uint8, (COMMON_BYTES_MAX,)),  # the common fields as literals that go into the table
-        ("literal", np.uint8, (COMMON_BYTES_MAX,)),  # and as literals that do not
-    ],
-    align=True,
-)
-"""What the encoders of a thread share."""
+class HeaderTable(TypedDict):
+    """The encoder of a connection."""
+
+    inserted: Int64  # entries this end put into the peer's dynamic table
+    common: Int64  # ``inserted`` when the last common field went in, 0: not yet
+    told: Int64  # the table size that this end uses, as last told to the peer
+    paths: Annotated[Numbers, np.int64, METHODS_SENT]  # ``inserted`` when the method's path went in, 0: not yet
+
+
+TABLE = dtype_of(HeaderTable)
+
+
+class CommonHeaders(TypedDict):
+    """What the encoders of a thread share."""
+
+    indexed_bytes: Int64
+    literal_bytes: Int64
+    indexed: Annotated[Buffer, np.uint8, COMMON_BYTES_MAX]  # the common fields as literals that go into the table
+    literal: Annotated[Buffer, np.uint8, COMMON_BYTES_MAX]  # and as literals that do not
+
+
+COMMON = dtype_of(CommonHeaders)
 
 
 def set_up(common: np.ndarray, authority: str) -> None:
@@ -131,7 +135,7 @@ def set_up(common: np.ndarray, authority: str) -> None:
 
 
 @kernel
-def reset(table: Any) -> None:
+def reset(table: HeaderTable) -> None:
     """A new connection: the peer's dynamic table is empty and of the protocol's default size."""
     table["inserted"] = 0
     table["common"] = 0
@@ -141,7 +145,9 @@ def reset(table: Any) -> None:
 
 
 @kernel
-def write_request_headers(table: Any, common: Any, method: int, peer_table_size: int, buf: Any, at: int) -> int:
+def write_request_headers(
+    table: HeaderTable, common: CommonHeaders, method: int, peer_table_size: int, buf: Buffer, at: int
+) -> int:
     """Write the header block of a request (at most HEADERS_BYTES_MAX). Returns its end.
 
     ``peer_table_size`` is the smallest SETTINGS_HEADER_TABLE_SIZE that the peer has had on this connection.
@@ -162,7 +168,9 @@ def write_request_headers(table: Any, common: Any, method: int, peer_table_size:
 
 
 @kernel
-def _write_rare_headers(table: Any, common: Any, method: int, peer_table_size: int, buf: Any, at: int) -> int:
+def _write_rare_headers(
+    table: HeaderTable, common: CommonHeaders, method: int, peer_table_size: int, buf: Buffer, at: int
+) -> int:
     """``write_request_headers`` where the table grows, shrinks or is not used."""
     if peer_table_size < table["told"]:
         size = peer_table_size if peer_table_size >= TABLE_BYTES_NEEDED else 0
@@ -201,7 +209,7 @@ def _write_rare_headers(table: Any, common: Any, method: int, peer_table_size: i
 
 
 @kernel
-def method_of(text: Any, at: int, size: int) -> int:
+def method_of(text: Buffer, at: int, size: int) -> int:
     """The method whose path is ``text[at : at + size]``, or -1."""
     for method in range(METHODS):
         if size == _PATH_BYTES[method] and equal(text, at, _PATH_TEXT, method * PATH_BYTES_MAX, size):
@@ -210,7 +218,7 @@ def method_of(text: Any, at: int, size: int) -> int:
 
 
 @kernel
-def needs_leader(listed: Any, count: int) -> bool:
+def needs_leader(listed: HeaderList, count: int) -> bool:
     """Whether the ``count`` header fields just decoded (``listed``: hpack.HEADER_LIST) hold ``hasleader: true``."""
     size = _HAS_LEADER_NAME_BYTES + _HAS_LEADER_VALUE_BYTES
     for i in range(count):

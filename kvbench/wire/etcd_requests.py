@@ -5,9 +5,8 @@ To read a request: ``protobuf.read_message(buf, at, end, X_NUMBERS, X_BYTES, fie
 on by field number. Field numbers are those of etcd's rpc.proto (see kvbench/wire/proto/etcd.proto).
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy
 from kvbench.wire.protobuf import (
     bytes_field_bytes,
@@ -64,7 +63,7 @@ def put_bytes(key_bytes: int, value_bytes: int, lease_id: int) -> int:
 
 @kernel
 def write_put(
-    buf: Any, at: int, source: Any, key_at: int, key_bytes: int, value_at: int, value_bytes: int, lease_id: int
+    buf: Buffer, at: int, source: Buffer, key_at: int, key_bytes: int, value_at: int, value_bytes: int, lease_id: int
 ) -> int:
     """A PutRequest."""
     at = write_bytes_field(buf, at, 1, source, key_at, key_bytes)
@@ -81,9 +80,9 @@ def range_bytes(key_bytes: int, end_bytes: int, limit: int, revision: int, seria
 
 @kernel
 def write_range(
-    buf: Any,
+    buf: Buffer,
     at: int,
-    source: Any,
+    source: Buffer,
     key_at: int,
     key_bytes: int,
     end_at: int,
@@ -107,7 +106,7 @@ def delete_bytes(key_bytes: int, end_bytes: int) -> int:
 
 
 @kernel
-def write_delete(buf: Any, at: int, source: Any, key_at: int, key_bytes: int, end_at: int, end_bytes: int) -> int:
+def write_delete(buf: Buffer, at: int, source: Buffer, key_at: int, key_bytes: int, end_at: int, end_bytes: int) -> int:
     """A DeleteRangeRequest."""
     at = write_bytes_field(buf, at, 1, source, key_at, key_bytes)
     return write_bytes_field(buf, at, 2, source, end_at, end_bytes)
@@ -124,11 +123,11 @@ def compare_bytes(target: int, result: int, key_bytes: int, operand: int) -> int
 
 @kernel
 def write_compare(
-    buf: Any,
+    buf: Buffer,
     at: int,
     target: int,
     result: int,
-    source: Any,
+    source: Buffer,
     key_at: int,
     key_bytes: int,
     operand: int,
@@ -153,7 +152,7 @@ def operation_bytes(size: int) -> int:
 
 
 @kernel
-def write_operation(buf: Any, at: int, branch: int, kind: int, size: int) -> int:
+def write_operation(buf: Buffer, at: int, branch: int, kind: int, size: int) -> int:
     """What comes before a request of ``size`` bytes and of ``kind`` (OP_PUT, ...) in a transaction's branch."""
     at = write_length(buf, at, branch, message_field_bytes(size))
     return write_length(buf, at, kind, size)
@@ -169,9 +168,9 @@ def watch_create_bytes(key_bytes: int, end_bytes: int, start_revision: int, prog
 
 @kernel
 def write_watch_create(
-    buf: Any,
+    buf: Buffer,
     at: int,
-    source: Any,
+    source: Buffer,
     key_at: int,
     key_bytes: int,
     end_at: int,
@@ -190,14 +189,14 @@ def write_watch_create(
 
 
 @kernel
-def write_watch_cancel(buf: Any, at: int, watch_id: int) -> int:
+def write_watch_cancel(buf: Buffer, at: int, watch_id: int) -> int:
     """A WatchRequest that cancels a watch (at most 13 bytes)."""
     at = write_length(buf, at, 2, varint_field_bytes(watch_id))
     return write_varint_field(buf, at, 1, watch_id)
 
 
 @kernel
-def write_watch_progress(buf: Any, at: int) -> int:
+def write_watch_progress(buf: Buffer, at: int) -> int:
     """A WatchRequest that asks for a progress notification (2 bytes)."""
     return write_length(buf, at, 3, 0)
 
@@ -209,7 +208,7 @@ def lease_grant_bytes(ttl_s: int, lease_id: int) -> int:
 
 
 @kernel
-def write_lease_grant(buf: Any, at: int, ttl_s: int, lease_id: int) -> int:
+def write_lease_grant(buf: Buffer, at: int, ttl_s: int, lease_id: int) -> int:
     """A LeaseGrantRequest; lease id 0: the server chooses."""
     at = write_varint_field(buf, at, 1, ttl_s)
     return write_varint_field(buf, at, 2, lease_id)
@@ -222,6 +221,6 @@ def lease_bytes(lease_id: int) -> int:
 
 
 @kernel
-def write_lease(buf: Any, at: int, lease_id: int) -> int:
+def write_lease(buf: Buffer, at: int, lease_id: int) -> int:
     """A LeaseRevokeRequest or LeaseKeepAliveRequest."""
     return write_varint_field(buf, at, 1, lease_id)

@@ -4,9 +4,8 @@ To read a response: ``protobuf.read_message(buf, at, end, X_NUMBERS, X_BYTES, fi
 reads the header. Writers return the end of what they wrote and need at most RESPONSE_BYTES_MAX of room.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers
 from kvbench.rt.buffer import load_le64
 from kvbench.wire.protobuf import (
     BYTES,
@@ -48,7 +47,7 @@ RESPONSE_BYTES_MAX = 128
 
 
 @kernel
-def number_in(buf: Any, at: int, end: int, number: int) -> int:
+def number_in(buf: Buffer, at: int, end: int, number: int) -> int:
     """The number (VARINT >= 0) in field ``number`` of a message, 0 when absent, or a negative ProtobufError."""
     wanted = number << 3 | VARINT
     found = 0
@@ -62,19 +61,19 @@ def number_in(buf: Any, at: int, end: int, number: int) -> int:
 
 
 @kernel
-def header_revision(buf: Any, fields: Any) -> int:
+def header_revision(buf: Buffer, fields: Numbers) -> int:
     """The revision in the header of the response just read into ``fields``, or a negative ProtobufError."""
     return number_in(buf, fields[STARTS + HEADER], fields[ENDS + HEADER], 3)
 
 
 @kernel
-def mod_revision(buf: Any, at: int, end: int) -> int:
+def mod_revision(buf: Buffer, at: int, end: int) -> int:
     """The mod revision of the KeyValue ``buf[at:end]``, or a negative ProtobufError."""
     return number_in(buf, at, end, 3)
 
 
 @kernel
-def sent_stamp(buf: Any, at: int, end: int) -> int:
+def sent_stamp(buf: Buffer, at: int, end: int) -> int:
     """The send time in the first 8 bytes of a KeyValue's value, 0 when the value is shorter; or a ProtobufError."""
     while at < end:
         tag, value, at = next_field(buf, at, end)
@@ -86,7 +85,7 @@ def sent_stamp(buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def write_header(buf: Any, at: int, revision: int) -> int:
+def write_header(buf: Buffer, at: int, revision: int) -> int:
     """A response's header, of cluster 1, member 1 and term 1."""
     at = write_length(buf, at, HEADER, 6 + varint_field_bytes(revision))
     at = write_varint_field(buf, at, 1, 1)
@@ -103,7 +102,7 @@ def key_value_bytes(key_bytes: int, value_bytes: int, revision: int) -> int:
 
 @kernel
 def write_key_value(
-    buf: Any, at: int, source: Any, key_at: int, key_bytes: int, value_at: int, value_bytes: int, revision: int
+    buf: Buffer, at: int, source: Buffer, key_at: int, key_bytes: int, value_at: int, value_bytes: int, revision: int
 ) -> int:
     """A KeyValue of version 1, created and changed at ``revision``."""
     at = write_bytes_field(buf, at, 1, source, key_at, key_bytes)
@@ -114,7 +113,7 @@ def write_key_value(
 
 
 @kernel
-def write_event(buf: Any, at: int, kind: int, size: int) -> int:
+def write_event(buf: Buffer, at: int, kind: int, size: int) -> int:
     """In a WatchResponse: what comes before the KeyValue of ``size`` bytes of an event of ``kind``."""
     at = write_length(buf, at, EVENTS, message_field_bytes(size) + varint_field_bytes(kind))
     at = write_varint_field(buf, at, 1, kind)

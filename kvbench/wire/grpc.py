@@ -5,13 +5,16 @@ int64, so that a block seen before needs no second look (http2_frames.remember).
 """
 
 from enum import IntEnum
-from typing import Any
+from typing import TypedDict
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int64, dtype_of
 from kvbench.rt.buffer import copy, equal, load_be32, store_be32
 from kvbench.wire import grpc_pool, hpack
+from kvbench.wire.grpc_pool import Pool
+from kvbench.wire.hpack import HeaderList
 
 
 class GrpcError(IntEnum):
@@ -46,13 +49,13 @@ HAS_MESSAGE = 1 << 41
 
 
 @kernel
-def _is(listed: Any, at: int, size: int, name: int, name_bytes: int) -> bool:
+def _is(listed: HeaderList, at: int, size: int, name: int, name_bytes: int) -> bool:
     """Whether the decoded text at ``at`` is one of the names above."""
     return size == name_bytes and equal(listed["text"], at, _TEXT, name, name_bytes)
 
 
 @kernel
-def _number(listed: Any, at: int, size: int) -> int:
+def _number(listed: HeaderList, at: int, size: int) -> int:
     """A decimal number of at most 6 digits, or -1."""
     if size == 0 or size > 6:
         return -1
@@ -66,7 +69,7 @@ def _number(listed: Any, at: int, size: int) -> int:
 
 
 @kernel
-def response_meaning(listed: Any, count: int) -> int:
+def response_meaning(listed: HeaderList, count: int) -> int:
     """What the ``count`` fields just decoded (``listed``: hpack.HEADER_LIST) say as a response's headers or trailers.
 
     ``http_status_of``, ``grpc_status_of`` and the HAS_ bits read it. A grpc-status that is no known code is UNKNOWN.
@@ -141,7 +144,7 @@ def _hex(byte: int) -> int:
 
 
 @kernel
-def copy_message(listed: Any, count: int, target: Any) -> int:
+def copy_message(listed: HeaderList, count: int, target: Buffer) -> int:
     """Percent-decode the grpc-message of the fields just decoded into ``target``. Returns its length, cut to fit."""
     size = 0
     for i in range(count):
@@ -166,7 +169,7 @@ def copy_message(listed: Any, count: int, target: Any) -> int:
 
 
 @kernel
-def request_path(listed: Any, count: int) -> tuple[int, int]:
+def request_path(listed: HeaderList, count: int) -> tuple[int, int]:
     """(where in the list's text the :path of a gRPC request is, its length), or (-1, -1): not a gRPC request.
 
     A request is gRPC's when its method is POST and its content type begins with application/grpc.
@@ -189,41 +192,42 @@ def request_path(listed: Any, count: int) -> tuple[int, int]:
 
 
 @kernel
-def write_prefix(buf: Any, at: int, size: int) -> int:
+def write_prefix(buf: Buffer, at: int, size: int) -> int:
     """The 5 bytes before an uncompressed message."""
     buf[at] = 0
     store_be32(buf, at + 1, size)
     return at + PREFIX_BYTES
 
 
-ASSEMBLY = np.dtype(
-    [
-        ("prefix_have", np.int64),  # bytes of the prefix seen so far
-        ("prefix", np.int64),  # and what they are, big-endian
-        ("size", np.int64),  # of the message under way
-        ("have", np.int64),  # bytes of it in the pool's buffer
-        ("at", np.int64),  # the buffer in the pool's arena, -1: none
-        ("room", np.int64),  # its size: grows with what came, whatever size was announced
-    ],
-    align=True,
-)
-"""A stream's message that came only in part."""
+class Assembly(TypedDict):
+    """A stream's message that came only in part."""
+
+    prefix_have: Int64  # bytes of the prefix seen so far
+    prefix: Int64  # and what they are, big-endian
+    size: Int64  # of the message under way
+    have: Int64  # bytes of it in the pool's buffer
+    at: Int64  # the buffer in the pool's arena, -1: none
+    room: Int64  # its size: grows with what came, whatever size was announced
+
+
+ASSEMBLY = dtype_of(Assembly)
 FIRST_ROOM_BYTES = 1 << 14
 
-MESSAGE = np.dtype(
-    [
-        ("next", np.int64),  # where in the frame the next message begins
-        ("in_pool", np.int64),  # 1: the bytes are in the pool's arena; the caller calls ``release`` after use
-        ("at", np.int64),
-        ("end", np.int64),
-    ],
-    align=True,
-)
-"""A complete message."""
+
+class Message(TypedDict):
+    """A complete message."""
+
+    next: Int64  # where in the frame the next message begins
+    in_pool: Int64  # 1: the bytes are in the pool's arena; the caller calls ``release`` after use
+    at: Int64
+    end: Int64
+
+
+MESSAGE = dtype_of(Message)
 
 
 @kernel
-def begin(assembly: Any) -> None:
+def begin(assembly: Assembly) -> None:
     """Expect the first message of a stream."""
     assembly["prefix_have"] = 0
     assembly["prefix"] = 0
@@ -231,7 +235,7 @@ def begin(assembly: Any) -> None:
 
 
 @kernel
-def release(assembly: Any, pool: Any, arena: Any) -> None:
+def release(assembly: Assembly, pool: Pool, arena: Buffer) -> None:
     """Give the stream's buffer back, if it has one, and expect a new message."""
     if assembly["at"] >= 0:
         grpc_pool.give(pool, arena, int(assembly["at"]), int(assembly["room"]))
@@ -239,7 +243,9 @@ def release(assembly: Any, pool: Any, arena: Any) -> None:
 
 
 @kernel
-def next_message(assembly: Any, pool: Any, arena: Any, buf: Any, at: int, end: int, message: Any) -> int:
+def next_message(
+    assembly: Assembly, pool: Pool, arena: Buffer, buf: Buffer, at: int, end: int, message: Message
+) -> int:
     """The next complete message of a stream, given a DATA frame's bytes ``buf[at:end]``.
 
     Returns 1 and fills ``message``; 0 when all bytes are taken and none is complete; or a negative GrpcError. A
@@ -259,7 +265,7 @@ def next_message(assembly: Any, pool: Any, arena: Any, buf: Any, at: int, end: i
 
 
 @kernel
-def _assemble(assembly: Any, pool: Any, arena: Any, buf: Any, at: int, end: int, message: Any) -> int:
+def _assemble(assembly: Assembly, pool: Pool, arena: Buffer, buf: Buffer, at: int, end: int, message: Message) -> int:
     """``next_message`` for a message that does not lie in one frame."""
     while assembly["prefix_have"] < PREFIX_BYTES:
         if at == end:
@@ -296,7 +302,7 @@ def _assemble(assembly: Any, pool: Any, arena: Any, buf: Any, at: int, end: int,
 
 
 @kernel
-def _grow(assembly: Any, pool: Any, arena: Any, piece: int) -> bool:
+def _grow(assembly: Assembly, pool: Pool, arena: Buffer, piece: int) -> bool:
     """Move a message under way to a buffer that holds ``piece`` more bytes. Returns whether there was one."""
     have, room = int(assembly["have"]), int(assembly["room"])
     wanted = min(int(assembly["size"]), max(2 * room, have + piece))

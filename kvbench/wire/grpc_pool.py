@@ -6,35 +6,37 @@ whole arena is free again for any class; before that, larger buffers are split w
 Memory is touched only as far as it is used.
 """
 
-from typing import Any
+from typing import Annotated, TypedDict
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int64, Numbers, dtype_of
 from kvbench.rt.buffer import load_le64, store_le64
 
 SMALLEST_BITS = 12
 LARGEST_BITS = 40
 JOINS_SHARE = 16
 """Free neighbours are joined when this part of what was ever in use was given back since the last time."""
-POOL = np.dtype(
-    [
-        ("base", np.int64),  # where in the arena the pool begins
-        ("front", np.int64),  # end of the part in use, buffers that were given back included
-        ("highest", np.int64),  # the most that ``front`` ever was
-        ("live", np.int64),  # buffers in use
-        ("held", np.int64),  # and their bytes
-        ("given", np.int64),  # bytes given back since free neighbours were last joined
-        ("marks", np.int64),  # where in the arena a byte for each smallest buffer is, before ``base``; 0: nowhere
-        ("message_bytes_max", np.int64),  # largest message that ``grpc.next_message`` puts together; 0: what fits
-        ("lists", np.int64, (LARGEST_BITS,)),  # the first free buffer of each class; -1: none
-    ],
-    align=True,
-)
+
+
+class Pool(TypedDict):
+    base: Int64  # where in the arena the pool begins
+    front: Int64  # end of the part in use, buffers that were given back included
+    highest: Int64  # the most that ``front`` ever was
+    live: Int64  # buffers in use
+    held: Int64  # and their bytes
+    given: Int64  # bytes given back since free neighbours were last joined
+    marks: Int64  # where in the arena a byte for each smallest buffer is, before ``base``; 0: nowhere
+    message_bytes_max: Int64  # largest message that ``grpc.next_message`` puts together; 0: what fits
+    lists: Annotated[Numbers, np.int64, LARGEST_BITS]  # the first free buffer of each class; -1: none
+
+
+POOL = dtype_of(Pool)
 
 
 @kernel
-def clear(pool: Any) -> None:
+def clear(pool: Pool) -> None:
     """All buffers are free."""
     pool["front"] = pool["base"]
     pool["live"] = 0
@@ -54,7 +56,7 @@ def class_of(size: int) -> int:
 
 
 @kernel
-def take(pool: Any, arena: Any, size: int) -> int:
+def take(pool: Pool, arena: Buffer, size: int) -> int:
     """A buffer of at least ``size`` bytes: where it begins in the arena, or -1 when there is no room."""
     if size > len(arena):
         return -1
@@ -75,7 +77,7 @@ def take(pool: Any, arena: Any, size: int) -> int:
 
 
 @kernel
-def advance(pool: Any, arena: Any, room: int) -> int:
+def advance(pool: Pool, arena: Buffer, room: int) -> int:
     """``room`` bytes that were never used since the pool was empty, or -1."""
     head = int(pool["front"])
     if head + room > len(arena):
@@ -87,7 +89,7 @@ def advance(pool: Any, arena: Any, room: int) -> int:
 
 
 @kernel
-def split(pool: Any, arena: Any, bits: int) -> int:
+def split(pool: Pool, arena: Buffer, bits: int) -> int:
     """A buffer of a class that has none, out of a larger one, for which free neighbours are joined; or -1."""
     head = halve(pool, arena, bits)
     used = int(pool["front"]) - int(pool["base"])
@@ -99,7 +101,7 @@ def split(pool: Any, arena: Any, bits: int) -> int:
 
 
 @kernel
-def halve(pool: Any, arena: Any, bits: int) -> int:
+def halve(pool: Pool, arena: Buffer, bits: int) -> int:
     """The first free buffer of the smallest class from ``bits`` on, cut down to ``bits``; or -1."""
     for wider in range(bits, LARGEST_BITS):
         head = int(pool["lists"][wider])
@@ -112,14 +114,14 @@ def halve(pool: Any, arena: Any, bits: int) -> int:
 
 
 @kernel
-def keep(pool: Any, arena: Any, at: int, bits: int) -> None:
+def keep(pool: Pool, arena: Buffer, at: int, bits: int) -> None:
     """Put a free buffer into its class's list."""
     store_le64(arena, at, pool["lists"][bits])
     pool["lists"][bits] = at
 
 
 @kernel
-def join(pool: Any, arena: Any) -> None:
+def join(pool: Pool, arena: Buffer) -> None:
     """Make as large buffers as possible of what is free, and free the arena's end where nothing is in use."""
     marks, base, front = int(pool["marks"]), int(pool["base"]), int(pool["front"])
     for unit in range(front - base >> SMALLEST_BITS):
@@ -145,7 +147,7 @@ def join(pool: Any, arena: Any) -> None:
 
 
 @kernel
-def carve(pool: Any, arena: Any, start: int, end: int) -> None:
+def carve(pool: Pool, arena: Buffer, start: int, end: int) -> None:
     """Make free buffers of ``arena[start:end]``."""
     bits = LARGEST_BITS - 1
     while start < end:
@@ -156,7 +158,7 @@ def carve(pool: Any, arena: Any, start: int, end: int) -> None:
 
 
 @kernel
-def give(pool: Any, arena: Any, at: int, size: int) -> None:
+def give(pool: Pool, arena: Buffer, at: int, size: int) -> None:
     """Take back a buffer that ``take`` gave for the same size."""
     bits = class_of(size)
     keep(pool, arena, at, bits)

@@ -7,11 +7,12 @@ that many connections share.
 """
 
 from enum import IntEnum
-from typing import Any
+from typing import Annotated, TypedDict
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int32, Int64, Table, dtype_of
 from kvbench.rt.buffer import copy
 from kvbench.wire.hpack_tables import (
     EOS,
@@ -70,42 +71,51 @@ OVERFLOW_BYTES = STORE_BYTES
 STATIC_ONLY, TABLE_READ, TABLE_CHANGED = 0, 1, 2
 """What a block had to do with the dynamic table."""
 
-FIELD = np.dtype(
-    [("at", np.int32), ("name_bytes", np.int32), ("value_bytes", np.int32), ("reserved", np.int32)], align=True
-)
-"""A name and, right behind it, a value."""
 
-DECODER = np.dtype(
-    [
-        ("table_limit", np.int64),  # the most that the settings allow
-        ("table_max", np.int64),  # the most that the peer's last size update allows
-        ("table_bytes", np.int64),  # size of all entries, ENTRY_OVERHEAD each included
-        ("held", np.int64),  # entries in the table
-        ("inserted", np.int64),  # entries ever inserted; entry number n lies at place n % TABLE_ENTRIES
-        ("version", np.int64),  # changes with everything that changes the table
-        ("store_end", np.int64),  # where the newest entry's strings end
-        ("touched", np.int64),  # of the last block: STATIC_ONLY, TABLE_READ or TABLE_CHANGED
-        ("truncated", np.int64),  # of the last block: 1 when fields were left out because the list is too large
-        ("list_bytes", np.int64),  # of the last block
-        ("entries", FIELD, (TABLE_ENTRIES,)),  # at: in ``store``
-        ("store", np.uint8, (STORE_BYTES,)),
-    ],
-    align=True,
-)
-"""The decoder of one connection."""
+class Field(TypedDict):
+    """A name and, right behind it, a value."""
 
-HEADER_LIST = np.dtype(
-    [
-        ("fields", FIELD, (LIST_FIELDS + 1,)),  # at: in ``text``
-        ("text", np.uint8, (LIST_BYTES + OVERFLOW_BYTES,)),
-    ],
-    align=True,
-)
-"""The fields of the block decoded last."""
+    at: Int32
+    name_bytes: Int32
+    value_bytes: Int32
+    reserved: Int32
+
+
+FIELD = dtype_of(Field)
+
+
+class Decoder(TypedDict):
+    """The decoder of one connection."""
+
+    table_limit: Int64  # the most that the settings allow
+    table_max: Int64  # the most that the peer's last size update allows
+    table_bytes: Int64  # size of all entries, ENTRY_OVERHEAD each included
+    held: Int64  # entries in the table
+    inserted: Int64  # entries ever inserted; entry number n lies at place n % TABLE_ENTRIES
+    version: Int64  # changes with everything that changes the table
+    store_end: Int64  # where the newest entry's strings end
+    touched: Int64  # of the last block: STATIC_ONLY, TABLE_READ or TABLE_CHANGED
+    truncated: Int64  # of the last block: 1 when fields were left out because the list is too large
+    list_bytes: Int64  # of the last block
+    entries: Annotated[Table[Field], FIELD, TABLE_ENTRIES]  # at: in ``store``
+    store: Annotated[Buffer, np.uint8, STORE_BYTES]
+
+
+DECODER = dtype_of(Decoder)
+
+
+class HeaderList(TypedDict):
+    """The fields of the block decoded last."""
+
+    fields: Annotated[Table[Field], FIELD, LIST_FIELDS + 1]  # at: in ``text``
+    text: Annotated[Buffer, np.uint8, LIST_BYTES + OVERFLOW_BYTES]
+
+
+HEADER_LIST = dtype_of(HeaderList)
 
 
 @kernel
-def reset(decoder: Any) -> None:
+def reset(decoder: Decoder) -> None:
     """Empty the dynamic table; both limits are the protocol's default."""
     decoder["table_limit"] = TABLE_BYTES
     decoder["table_max"] = TABLE_BYTES
@@ -117,7 +127,7 @@ def reset(decoder: Any) -> None:
 
 
 @kernel
-def set_table_limit(decoder: Any, limit: int) -> None:
+def set_table_limit(decoder: Decoder, limit: int) -> None:
     """The peer acknowledged our SETTINGS_HEADER_TABLE_SIZE (at most TABLE_BYTES)."""
     decoder["table_limit"] = limit
     if decoder["table_max"] > limit:
@@ -127,7 +137,7 @@ def set_table_limit(decoder: Any, limit: int) -> None:
 
 
 @kernel
-def evict(decoder: Any, needed: int) -> None:
+def evict(decoder: Decoder, needed: int) -> None:
     """Drop the oldest entries until ``needed`` more bytes fit."""
     while decoder["held"] > 0 and decoder["table_bytes"] + needed > decoder["table_max"]:
         oldest = (decoder["inserted"] - decoder["held"]) % TABLE_ENTRIES
@@ -137,7 +147,7 @@ def evict(decoder: Any, needed: int) -> None:
 
 
 @kernel
-def insert(decoder: Any, listed: Any, at: int, name_bytes: int, value_bytes: int) -> None:
+def insert(decoder: Decoder, listed: HeaderList, at: int, name_bytes: int, value_bytes: int) -> None:
     """Put the field at ``listed["text"][at:]`` into the dynamic table; one larger than the table empties it."""
     decoder["touched"] = TABLE_CHANGED
     decoder["version"] += 1
@@ -160,7 +170,7 @@ def insert(decoder: Any, listed: Any, at: int, name_bytes: int, value_bytes: int
 
 
 @kernel
-def read_integer(buf: Any, at: int, end: int, mask: int) -> tuple[int, int]:
+def read_integer(buf: Buffer, at: int, end: int, mask: int) -> tuple[int, int]:
     """(integer with a prefix of ``mask`` (2**N - 1), position behind it), or (error, error). Section 5.1; at < end."""
     value = int(buf[at]) & mask
     at += 1
@@ -182,7 +192,7 @@ def read_integer(buf: Any, at: int, end: int, mask: int) -> tuple[int, int]:
 
 
 @kernel
-def huffman_decode(buf: Any, at: int, end: int, target: Any, to: int, limit: int) -> int:
+def huffman_decode(buf: Buffer, at: int, end: int, target: Buffer, to: int, limit: int) -> int:
     """Decode ``buf[at:end]`` to ``target[to:limit]``. Returns the decoded length, or BAD_HUFFMAN.
 
     What lies beyond ``limit`` is counted, not written.
@@ -211,7 +221,7 @@ def huffman_decode(buf: Any, at: int, end: int, target: Any, to: int, limit: int
 
 
 @kernel
-def read_string(buf: Any, at: int, end: int, target: Any, to: int) -> tuple[int, int]:
+def read_string(buf: Buffer, at: int, end: int, target: Buffer, to: int) -> tuple[int, int]:
     """(length of the string now at ``target[to:]``, position behind it), or (error, error). Section 5.2.
 
     Of a string that does not fit into ``target`` only the length is right.
@@ -234,7 +244,7 @@ def read_string(buf: Any, at: int, end: int, target: Any, to: int) -> tuple[int,
 
 
 @kernel
-def fetch(decoder: Any, listed: Any, index: int, to: int, with_value: bool) -> tuple[int, int]:
+def fetch(decoder: Decoder, listed: HeaderList, index: int, to: int, with_value: bool) -> tuple[int, int]:
     """Copy the field of a table index to ``text[to:]``. (length of the name, of the value), or (BAD_INDEX, BAD_INDEX).
 
     ``to`` leaves room for TABLE_BYTES.
@@ -258,7 +268,7 @@ def fetch(decoder: Any, listed: Any, index: int, to: int, with_value: bool) -> t
 
 
 @kernel
-def update_table_size(decoder: Any, size: int) -> int:
+def update_table_size(decoder: Decoder, size: int) -> int:
     """The peer's encoder changes its table's size. Returns 0, or BAD_TABLE_SIZE."""
     if size > decoder["table_limit"]:
         return BAD_TABLE_SIZE
@@ -270,7 +280,7 @@ def update_table_size(decoder: Any, size: int) -> int:
 
 
 @kernel
-def decode_field(decoder: Any, listed: Any, buf: Any, at: int, end: int, to: int) -> tuple[int, int, int]:
+def decode_field(decoder: Decoder, listed: HeaderList, buf: Buffer, at: int, end: int, to: int) -> tuple[int, int, int]:
     """Decode one field to ``text[to:]``: (position behind it, length of name, of value), or the error three times."""
     byte = int(buf[at])
     if byte >= 128:
@@ -300,7 +310,7 @@ def decode_field(decoder: Any, listed: Any, buf: Any, at: int, end: int, to: int
 
 
 @kernel
-def decode(decoder: Any, listed: Any, buf: Any, at: int, end: int) -> int:
+def decode(decoder: Decoder, listed: HeaderList, buf: Buffer, at: int, end: int) -> int:
     """Decode the complete header block ``buf[at:end]``. Returns the number of fields kept, or a negative HpackError.
 
     The fields are in ``listed``; the decoder's ``touched`` and ``truncated`` tell of the
@@ -340,7 +350,7 @@ def decode(decoder: Any, listed: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def write_integer(buf: Any, at: int, first: int, mask: int, value: int) -> int:
+def write_integer(buf: Buffer, at: int, first: int, mask: int, value: int) -> int:
     """Write an integer with a prefix of ``mask`` (2**N - 1) under the pattern ``first``. Returns the end."""
     if value < mask:
         buf[at] = first | value
@@ -357,7 +367,7 @@ def write_integer(buf: Any, at: int, first: int, mask: int, value: int) -> int:
 
 
 @kernel
-def write_string(buf: Any, at: int, source: Any, start: int, size: int) -> int:
+def write_string(buf: Buffer, at: int, source: Buffer, start: int, size: int) -> int:
     """Write a string as it is, not Huffman-coded. Returns the end."""
     at = write_integer(buf, at, 0, 127, size)
     copy(buf, at, source, start, size)

@@ -6,9 +6,8 @@ the caller with http2_frames, after ``open_stream`` (client), within the windows
 ``send_window``, which the caller counts down.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, equal, load_be16, load_be32, load_be64
 from kvbench.wire import hpack
 from kvbench.wire.hpack import LIST_TOO_LARGE
@@ -89,11 +88,16 @@ from kvbench.wire.http2_records import (
     WINDOW_OVERFLOW,
     WINDOW_UPDATE,
     ZERO_INCREMENT,
+    Http2,
+    Http2Event,
+    Http2Shared,
 )
 
 
 @kernel
-def next_event(h2: Any, shared: Any, rx: Any, at: int, end: int, tx: Any, tx_at: int, tx_end: int) -> int:
+def next_event(
+    h2: Http2, shared: Http2Shared, rx: Buffer, at: int, end: int, tx: Buffer, tx_at: int, tx_end: int
+) -> int:
     """Consume frames from ``rx[at:end]`` up to one that makes an event; answers go to ``tx[tx_at:tx_end]``.
 
     ``h2`` is the connection's HTTP2 record, ``shared`` the HTTP2_SHARED one. Returns an Event (its details, and how
@@ -143,7 +147,7 @@ def next_event(h2: Any, shared: Any, rx: Any, at: int, end: int, tx: Any, tx_at:
 
 
 @kernel
-def _read_preface(h2: Any, shared: Any, rx: Any, at: int, end: int) -> int:
+def _read_preface(h2: Http2, shared: Http2Shared, rx: Buffer, at: int, end: int) -> int:
     """Check what there is of the client's preface. Returns the position behind it, or BAD_PREFACE."""
     size = min(int(h2["preface_left"]), end - at)
     if not equal(rx, at, shared["preface"], PREFACE_BYTES - h2["preface_left"], size):
@@ -167,7 +171,7 @@ def wire_reason(code: int) -> int:
 
 
 @kernel
-def _fail(h2: Any, tx: Any, tx_end: int, event: Any, code: int) -> int:
+def _fail(h2: Http2, tx: Buffer, tx_end: int, event: Http2Event, code: int) -> int:
     """Tell the peer why the connection ends. Returns ``code``."""
     if tx_end - event["tx_at"] >= CONTROL_ROOM_BYTES:
         last = h2["last_peer_stream"]
@@ -176,7 +180,7 @@ def _fail(h2: Any, tx: Any, tx_end: int, event: Any, code: int) -> int:
 
 
 @kernel
-def _tell(h2: Any, place: int, stream: int, event: Any) -> None:
+def _tell(h2: Http2, place: int, stream: int, event: Http2Event) -> None:
     """Name the stream in the event."""
     event["stream"] = stream
     event["place"] = place
@@ -186,7 +190,7 @@ def _tell(h2: Any, place: int, stream: int, event: Any) -> None:
 
 
 @kernel
-def _end_remote(h2: Any, place: int, event: Any) -> None:
+def _end_remote(h2: Http2, place: int, event: Http2Event) -> None:
     """The peer ended the stream."""
     event["ends_stream"] = 1
     entry = h2["streams"][place]
@@ -197,7 +201,7 @@ def _end_remote(h2: Any, place: int, event: Any) -> None:
 
 
 @kernel
-def _stream_error(h2: Any, place: int, stream: int, reason: int, tx: Any, event: Any) -> int:
+def _stream_error(h2: Http2, place: int, stream: int, reason: int, tx: Buffer, event: Http2Event) -> int:
     """Reset a stream because of what the peer did on it. Returns EVENT_RESET, or NOTHING if it was not live."""
     event["tx_at"] = write_rst_stream(tx, event["tx_at"], stream, reason)
     if place < 0:
@@ -211,7 +215,7 @@ def _stream_error(h2: Any, place: int, stream: int, reason: int, tx: Any, event:
 
 
 @kernel
-def _is_idle(h2: Any, stream: int) -> bool:
+def _is_idle(h2: Http2, stream: int) -> bool:
     """Whether a stream was never opened."""
     if stream & 1 == 0:
         return True
@@ -221,7 +225,7 @@ def _is_idle(h2: Any, stream: int) -> bool:
 
 
 @kernel
-def _data(h2: Any, rx: Any, body: int, size: int, flags: int, stream: int, tx: Any, event: Any) -> int:
+def _data(h2: Http2, rx: Buffer, body: int, size: int, flags: int, stream: int, tx: Buffer, event: Http2Event) -> int:
     """A DATA frame: windows, padding, the stream's state."""
     if stream == 0:
         return BAD_STREAM_ID
@@ -263,7 +267,16 @@ def _data(h2: Any, rx: Any, body: int, size: int, flags: int, stream: int, tx: A
 
 @kernel
 def _headers(
-    h2: Any, shared: Any, rx: Any, body: int, size: int, kind: int, flags: int, stream: int, tx: Any, event: Any
+    h2: Http2,
+    shared: Http2Shared,
+    rx: Buffer,
+    body: int,
+    size: int,
+    kind: int,
+    flags: int,
+    stream: int,
+    tx: Buffer,
+    event: Http2Event,
 ) -> int:
     """A HEADERS or CONTINUATION frame; a block in several frames is put together in ``blocks``."""
     if stream == 0:
@@ -305,7 +318,7 @@ def _headers(
 
 
 @kernel
-def _recall(h2: Any, shared: Any, buf: Any, at: int, size: int, event: Any) -> bool:
+def _recall(h2: Http2, shared: Http2Shared, buf: Buffer, at: int, size: int, event: Http2Event) -> bool:
     """Whether a header block was seen before; its meaning goes into the event."""
     if size == 0:
         return False
@@ -327,7 +340,15 @@ def _recall(h2: Any, shared: Any, buf: Any, at: int, size: int, event: Any) -> b
 
 @kernel
 def _block(
-    h2: Any, shared: Any, buf: Any, at: int, size: int, stream: int, ends_stream: int, tx: Any, event: Any
+    h2: Http2,
+    shared: Http2Shared,
+    buf: Buffer,
+    at: int,
+    size: int,
+    stream: int,
+    ends_stream: int,
+    tx: Buffer,
+    event: Http2Event,
 ) -> int:
     """A complete header block ``buf[at : at + size]``: decode or recognise it, then see which stream it is for.
 
@@ -359,7 +380,7 @@ def _block(
 
 
 @kernel
-def _accept_stream(h2: Any, stream: int, tx: Any, event: Any) -> int:
+def _accept_stream(h2: Http2, stream: int, tx: Buffer, event: Http2Event) -> int:
     """HEADERS on an idle stream. Returns its place, NOTHING if it was refused, or an error."""
     if h2["role"] == CLIENT:
         return IDLE_STREAM
@@ -375,7 +396,9 @@ def _accept_stream(h2: Any, stream: int, tx: Any, event: Any) -> int:
 
 
 @kernel
-def _control(h2: Any, rx: Any, body: int, size: int, kind: int, flags: int, stream: int, tx: Any, event: Any) -> int:
+def _control(
+    h2: Http2, rx: Buffer, body: int, size: int, kind: int, flags: int, stream: int, tx: Buffer, event: Http2Event
+) -> int:
     """Every frame but DATA, HEADERS and CONTINUATION. Unknown types are ignored (section 4.1)."""
     if kind == SETTINGS:
         return _settings(h2, rx, body, size, flags, stream, tx, event)
@@ -418,7 +441,7 @@ def _control(h2: Any, rx: Any, body: int, size: int, kind: int, flags: int, stre
 
 
 @kernel
-def _rst_stream(h2: Any, rx: Any, body: int, size: int, stream: int, event: Any) -> int:
+def _rst_stream(h2: Http2, rx: Buffer, body: int, size: int, stream: int, event: Http2Event) -> int:
     """RST_STREAM: a live stream ends at once."""
     if stream == 0:
         return BAD_STREAM_ID
@@ -436,7 +459,7 @@ def _rst_stream(h2: Any, rx: Any, body: int, size: int, stream: int, event: Any)
 
 
 @kernel
-def _window_update(h2: Any, rx: Any, body: int, size: int, stream: int, tx: Any, event: Any) -> int:
+def _window_update(h2: Http2, rx: Buffer, body: int, size: int, stream: int, tx: Buffer, event: Http2Event) -> int:
     """WINDOW_UPDATE for the connection or a stream."""
     if size != 4:
         return BAD_FRAME_SIZE
@@ -459,7 +482,9 @@ def _window_update(h2: Any, rx: Any, body: int, size: int, stream: int, tx: Any,
 
 
 @kernel
-def _settings(h2: Any, rx: Any, body: int, size: int, flags: int, stream: int, tx: Any, event: Any) -> int:
+def _settings(
+    h2: Http2, rx: Buffer, body: int, size: int, flags: int, stream: int, tx: Buffer, event: Http2Event
+) -> int:
     """SETTINGS: apply each in order and acknowledge, or take note that ours are in force."""
     if stream != 0:
         return BAD_STREAM_ID
@@ -485,7 +510,7 @@ def _settings(h2: Any, rx: Any, body: int, size: int, flags: int, stream: int, t
 
 
 @kernel
-def _apply_setting(h2: Any, name: int, value: int) -> int:
+def _apply_setting(h2: Http2, name: int, value: int) -> int:
     """One setting of the peer. Returns 0 or an error. Unknown ones are ignored."""
     if name == SET_TABLE_SIZE:
         # The next header block must tell the smallest of several (RFC 7541, 4.2); this encoder never takes more again.
@@ -507,7 +532,7 @@ def _apply_setting(h2: Any, name: int, value: int) -> int:
 
 
 @kernel
-def _change_windows(h2: Any, change: int) -> bool:
+def _change_windows(h2: Http2, change: int) -> bool:
     """The initial window changed: so does every live stream's, once a frame, however often the frame says it.
 
     Returns False when one becomes too large.

@@ -1,8 +1,7 @@
 """Writing HTTP/2 frames and keeping the stream table. Writers return the position behind what they wrote."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, store_be16, store_be32, store_be64
 from kvbench.wire import hpack
 from kvbench.wire.http2_records import (
@@ -31,6 +30,8 @@ from kvbench.wire.http2_records import (
     STREAM_ID_MAX,
     WINDOW_DEFAULT,
     WINDOW_UPDATE,
+    Http2,
+    Http2Shared,
 )
 
 GREETING_BYTES = 128
@@ -38,7 +39,7 @@ GREETING_BYTES = 128
 
 
 @kernel
-def write_frame_header(tx: Any, at: int, size: int, kind: int, flags: int, stream: int) -> int:
+def write_frame_header(tx: Buffer, at: int, size: int, kind: int, flags: int, stream: int) -> int:
     """The 9 bytes before a frame's payload of ``size`` bytes."""
     store_be32(tx, at, size << 8 | kind)
     tx[at + 4] = flags
@@ -47,7 +48,7 @@ def write_frame_header(tx: Any, at: int, size: int, kind: int, flags: int, strea
 
 
 @kernel
-def write_setting(tx: Any, at: int, name: int, value: int) -> int:
+def write_setting(tx: Buffer, at: int, name: int, value: int) -> int:
     """One setting of a SETTINGS frame."""
     store_be16(tx, at, name)
     store_be32(tx, at + 2, value)
@@ -55,7 +56,7 @@ def write_setting(tx: Any, at: int, name: int, value: int) -> int:
 
 
 @kernel
-def write_window_update(tx: Any, at: int, stream: int, increment: int) -> int:
+def write_window_update(tx: Buffer, at: int, stream: int, increment: int) -> int:
     """A WINDOW_UPDATE; stream 0: the connection's."""
     at = write_frame_header(tx, at, 4, WINDOW_UPDATE, 0, stream)
     store_be32(tx, at, increment)
@@ -63,7 +64,7 @@ def write_window_update(tx: Any, at: int, stream: int, increment: int) -> int:
 
 
 @kernel
-def write_rst_stream(tx: Any, at: int, stream: int, reason: int) -> int:
+def write_rst_stream(tx: Buffer, at: int, stream: int, reason: int) -> int:
     """An RST_STREAM."""
     at = write_frame_header(tx, at, 4, RST_STREAM, 0, stream)
     store_be32(tx, at, reason)
@@ -71,7 +72,7 @@ def write_rst_stream(tx: Any, at: int, stream: int, reason: int) -> int:
 
 
 @kernel
-def write_goaway(tx: Any, at: int, last_stream: int, reason: int) -> int:
+def write_goaway(tx: Buffer, at: int, last_stream: int, reason: int) -> int:
     """A GOAWAY without debug data."""
     at = write_frame_header(tx, at, 8, GOAWAY, 0, 0)
     store_be32(tx, at, last_stream)
@@ -80,7 +81,7 @@ def write_goaway(tx: Any, at: int, last_stream: int, reason: int) -> int:
 
 
 @kernel
-def write_ping(tx: Any, at: int, flags: int, payload: int) -> int:
+def write_ping(tx: Buffer, at: int, flags: int, payload: int) -> int:
     """A PING (or with FLAG_ACK the answer to one) of 8 opaque bytes."""
     at = write_frame_header(tx, at, 8, PING, flags, 0)
     store_be64(tx, at, payload)
@@ -88,13 +89,13 @@ def write_ping(tx: Any, at: int, flags: int, payload: int) -> int:
 
 
 @kernel
-def write_settings_ack(tx: Any, at: int) -> int:
+def write_settings_ack(tx: Buffer, at: int) -> int:
     """SETTINGS with ACK."""
     return write_frame_header(tx, at, 0, SETTINGS, FLAG_ACK, 0)
 
 
 @kernel
-def begin(h2: Any) -> None:
+def begin(h2: Http2) -> None:
     """A new TCP connection: forget the old one's streams, windows and tables."""
     h2["preface_left"] = PREFACE_BYTES if h2["role"] == SERVER else 0
     h2["settings_seen"] = 0
@@ -125,7 +126,7 @@ def begin(h2: Any) -> None:
 
 
 @kernel
-def greet(h2: Any, shared: Any, tx: Any, at: int) -> int:
+def greet(h2: Http2, shared: Http2Shared, tx: Buffer, at: int) -> int:
     """Write what this end says first (needs GREETING_BYTES): preface, SETTINGS, the connection's window.
 
     A client allows no dynamic table: servers then send the same bytes for the same headers every time. A server
@@ -148,7 +149,7 @@ def greet(h2: Any, shared: Any, tx: Any, at: int) -> int:
 
 
 @kernel
-def near_place(h2: Any, stream: int, wanted: int) -> int:
+def near_place(h2: Http2, stream: int, wanted: int) -> int:
     """The place near that of ``stream`` which holds the id ``wanted`` (``stream`` itself, or 0: a free one), or -1."""
     mask = h2["ring"] - 1
     home = stream >> 1
@@ -160,7 +161,7 @@ def near_place(h2: Any, stream: int, wanted: int) -> int:
 
 
 @kernel
-def any_place(h2: Any, wanted: int) -> int:
+def any_place(h2: Http2, wanted: int) -> int:
     """The first place of all that holds the id ``wanted``, or -1."""
     for place in range(h2["ring"]):
         if h2["streams"][place]["id"] == wanted:
@@ -169,14 +170,14 @@ def any_place(h2: Any, wanted: int) -> int:
 
 
 @kernel
-def find_place(h2: Any, stream: int) -> int:
+def find_place(h2: Http2, stream: int) -> int:
     """The place of a live stream, or -1."""
     place = near_place(h2, stream, stream)
     return place if place >= 0 or h2["far"] == 0 else any_place(h2, stream)
 
 
 @kernel
-def place_for(h2: Any, stream: int) -> int:
+def place_for(h2: Http2, stream: int) -> int:
     """Server: a free place for a stream that the peer opened, or -1: the largest ring is full.
 
     It is near the stream's own, unless streams that have lived for long hold all of those: then it is any.
@@ -191,7 +192,7 @@ def place_for(h2: Any, stream: int) -> int:
 
 
 @kernel
-def grow_ring(h2: Any) -> bool:
+def grow_ring(h2: Http2) -> bool:
     """Double the places in use, each live stream moving to where it is looked for. Returns whether it was possible.
 
     A stream found at its home plus ``probe`` places of the small ring lies at its home plus ``probe`` of the large one.
@@ -218,7 +219,7 @@ def grow_ring(h2: Any) -> bool:
 
 
 @kernel
-def fill_place(h2: Any, place: int, stream: int, tag: int) -> None:
+def fill_place(h2: Http2, place: int, stream: int, tag: int) -> None:
     """A stream begins its life at a free place."""
     entry = h2["streams"][place]
     entry["id"] = stream
@@ -230,7 +231,7 @@ def fill_place(h2: Any, place: int, stream: int, tag: int) -> None:
 
 
 @kernel
-def open_stream(h2: Any, tag: int) -> int:
+def open_stream(h2: Http2, tag: int) -> int:
     """Client: begin a stream. Returns its place, or -1: too many streams, or the connection is draining.
 
     Ids whose places are all taken are skipped, which HTTP/2 allows (section 5.1.1).
@@ -250,7 +251,7 @@ def open_stream(h2: Any, tag: int) -> int:
 
 
 @kernel
-def free_stream(h2: Any, place: int) -> None:
+def free_stream(h2: Http2, place: int) -> None:
     """A stream's life is over."""
     entry = h2["streams"][place]
     if entry["id"] == 0:
@@ -262,7 +263,7 @@ def free_stream(h2: Any, place: int) -> None:
 
 
 @kernel
-def end_local(h2: Any, place: int) -> bool:
+def end_local(h2: Http2, place: int) -> bool:
     """This end wrote END_STREAM. Returns whether the stream is closed in both directions, and then freed."""
     entry = h2["streams"][place]
     entry["state"] |= LOCAL_CLOSED
@@ -273,7 +274,7 @@ def end_local(h2: Any, place: int) -> bool:
 
 
 @kernel
-def reset_stream(h2: Any, place: int, reason: int, tx: Any, at: int) -> int:
+def reset_stream(h2: Http2, place: int, reason: int, tx: Buffer, at: int) -> int:
     """Give a live stream up and tell the peer. Returns the position behind the RST_STREAM."""
     at = write_rst_stream(tx, at, int(h2["streams"][place]["id"]), reason)
     free_stream(h2, place)
@@ -281,7 +282,7 @@ def reset_stream(h2: Any, place: int, reason: int, tx: Any, at: int) -> int:
 
 
 @kernel
-def remember(h2: Any, shared: Any, buf: Any, meaning: int) -> None:
+def remember(h2: Http2, shared: Http2Shared, buf: Buffer, meaning: int) -> None:
     """Have the block of the HEADERS event known by its bytes from now on, with what the caller made of it.
 
     Only blocks that leave the dynamic table as it is; one that reads the table is known on this connection only.

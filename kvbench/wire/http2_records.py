@@ -1,10 +1,12 @@
 """HTTP/2's numbers, errors and state (RFC 9113)."""
 
 from enum import IntEnum
+from typing import Annotated, TypedDict
 
 import numpy as np
 
-from kvbench.wire.hpack import DECODER, HEADER_LIST
+from kvbench.jit.records import Buffer, Int64, Table, dtype_of
+from kvbench.wire.hpack import Decoder, HeaderList
 
 CLIENT, SERVER = 0, 1
 """A connection's role."""
@@ -146,108 +148,114 @@ NOTHING = -1
 REMOTE_CLOSED, LOCAL_CLOSED, HEADERS_SEEN = 1, 2, 4
 """Bits of a stream's state."""
 
-STREAM = np.dtype(
-    [
-        ("id", np.int64),  # 0: this place is free
-        ("state", np.int64),
-        ("tag", np.int64),  # the user's
-        ("send_window", np.int64),
-        ("receive_left", np.int64),
-    ],
-    align=True,
-)
 
-EVENT = np.dtype(
-    [
-        ("rx_at", np.int64),  # how far rx was consumed
-        ("tx_at", np.int64),  # how far tx was written
-        ("stream", np.int64),
-        ("place", np.int64),  # the stream's place in ``streams``; free already when ``closed``
-        ("tag", np.int64),
-        ("at", np.int64),  # DATA: where the bytes are in rx
-        ("size", np.int64),
-        ("ends_stream", np.int64),  # 1: the peer sends nothing more on it
-        ("closed", np.int64),  # 1: both directions are closed, the place is free
-        ("first", np.int64),  # HEADERS: 1 for the stream's first block
-        ("fields", np.int64),  # HEADERS: how many fields ``listed`` holds; -1: known block, see ``meaning``
-        ("meaning", np.int64),  # HEADERS: what ``remember`` was told of the same bytes before
-        ("code", np.int64),  # RESET, GOAWAY: Reason
-        ("block_at", np.int64),  # HEADERS: the block's bytes in rx, -1: not in rx
-        ("block_size", np.int64),
-    ],
-    align=True,
-)
+class Stream(TypedDict):
+    id: Int64  # 0: this place is free
+    state: Int64
+    tag: Int64  # the user's
+    send_window: Int64
+    receive_left: Int64
+
+
+STREAM = dtype_of(Stream)
+
+
+class Http2Event(TypedDict):
+    rx_at: Int64  # how far rx was consumed
+    tx_at: Int64  # how far tx was written
+    stream: Int64
+    place: Int64  # the stream's place in ``streams``; free already when ``closed``
+    tag: Int64
+    at: Int64  # DATA: where the bytes are in rx
+    size: Int64
+    ends_stream: Int64  # 1: the peer sends nothing more on it
+    closed: Int64  # 1: both directions are closed, the place is free
+    first: Int64  # HEADERS: 1 for the stream's first block
+    fields: Int64  # HEADERS: how many fields ``listed`` holds; -1: known block, see ``meaning``
+    meaning: Int64  # HEADERS: what ``remember`` was told of the same bytes before
+    code: Int64  # RESET, GOAWAY: Reason
+    block_at: Int64  # HEADERS: the block's bytes in rx, -1: not in rx
+    block_size: Int64
+
+
+EVENT = dtype_of(Http2Event)
 
 MEMO_BYTES = 192
 """Longest header block that is remembered."""
 SHARED_MEMOS = 8
 OWN_MEMOS = 4
-MEMO = np.dtype(
-    [
-        ("size", np.int64),  # 0: empty
-        ("version", np.int64),  # own memos: the dynamic table that the block was read with
-        ("meaning", np.int64),
-        ("reserved", np.int64),
-    ],
-    align=True,
-)
-"""A header block seen before: its bytes lie in ``memo_text`` at the same position times MEMO_BYTES."""
+
+
+class Memo(TypedDict):
+    """A header block seen before: its bytes lie in ``memo_text`` at the same position times MEMO_BYTES."""
+
+    size: Int64  # 0: empty
+    version: Int64  # own memos: the dynamic table that the block was read with
+    meaning: Int64
+    reserved: Int64
+
+
+MEMO = dtype_of(Memo)
 
 PROBES = 8
 """How many neighbouring places of the ring a stream may lie in."""
 RING_MAX = 2048
 """Places for streams in a connection's record; how many are used is a setting."""
 
-HTTP2 = np.dtype(
-    [
-        ("role", np.int64),
-        ("ring", np.int64),  # places for streams in use, a power of two
-        ("ring_first", np.int64),  # how many of them a new connection uses; a server's ring grows when they are full
-        ("ring_max", np.int64),
-        ("preface_left", np.int64),  # server: bytes of the client's preface still to come
-        ("settings_seen", np.int64),
-        ("settings_acked", np.int64),
-        ("next_stream", np.int64),  # client: id of the next stream
-        ("last_peer_stream", np.int64),  # server: highest id that the peer opened
-        ("live", np.int64),  # streams in the table
-        ("far", np.int64),  # server: those of them that found no place near their own
-        ("draining", np.int64),  # 1: no new streams
-        ("goaway_last", np.int64),
-        ("goaway_reason", np.int64),
-        ("send_window", np.int64),
-        ("receive_left", np.int64),  # what the peer may still send on this connection
-        ("receive_window", np.int64),  # its full size
-        ("stream_window", np.int64),  # full size of each stream's receive window
-        ("peer_initial_window", np.int64),
-        ("peer_frame_max", np.int64),
-        ("peer_streams_max", np.int64),
-        ("peer_table_size", np.int64),  # the smallest SETTINGS_HEADER_TABLE_SIZE that the peer has had
-        ("block_stream", np.int64),  # a header block is being assembled for this stream; 0: none
-        ("block_bytes", np.int64),
-        ("block_ends_stream", np.int64),
-        ("idle_frames", np.int64),  # frames so far that brought a stream nothing: a flood of them is an attack
-        ("memos_written", np.int64),  # how many of its own memos were ever written
-        ("memos", MEMO, (OWN_MEMOS,)),  # blocks seen before that use the dynamic table as it is
-        ("memo_text", np.uint8, (OWN_MEMOS * MEMO_BYTES,)),
-        ("streams", STREAM, (RING_MAX,)),  # stream s lies at (s // 2 + i) % ring for some i < PROBES, or is ``far``
-        ("decoder", DECODER),
-        ("block", np.uint8, (BLOCK_BYTES_MAX,)),  # a header block that comes in pieces
-    ],
-    align=True,
-)
-"""A connection. Large, but memory is touched only as far as it is used."""
 
-HTTP2_SHARED = np.dtype(
-    [
-        ("event", EVENT),
-        ("memos", MEMO, (SHARED_MEMOS,)),  # blocks seen before that use no dynamic table
-        ("memo_text", np.uint8, (SHARED_MEMOS * MEMO_BYTES,)),
-        ("listed", HEADER_LIST),
-        ("preface", np.uint8, (PREFACE_BYTES,)),
-    ],
-    align=True,
-)
-"""What a thread's connections share."""
+class Http2(TypedDict):
+    """A connection. Large, but memory is touched only as far as it is used."""
+
+    role: Int64
+    ring: Int64  # places for streams in use, a power of two
+    ring_first: Int64  # how many of them a new connection uses; a server's ring grows when they are full
+    ring_max: Int64
+    preface_left: Int64  # server: bytes of the client's preface still to come
+    settings_seen: Int64
+    settings_acked: Int64
+    next_stream: Int64  # client: id of the next stream
+    last_peer_stream: Int64  # server: highest id that the peer opened
+    live: Int64  # streams in the table
+    far: Int64  # server: those of them that found no place near their own
+    draining: Int64  # 1: no new streams
+    goaway_last: Int64
+    goaway_reason: Int64
+    send_window: Int64
+    receive_left: Int64  # what the peer may still send on this connection
+    receive_window: Int64  # its full size
+    stream_window: Int64  # full size of each stream's receive window
+    peer_initial_window: Int64
+    peer_frame_max: Int64
+    peer_streams_max: Int64
+    peer_table_size: Int64  # the smallest SETTINGS_HEADER_TABLE_SIZE that the peer has had
+    block_stream: Int64  # a header block is being assembled for this stream; 0: none
+    block_bytes: Int64
+    block_ends_stream: Int64
+    idle_frames: Int64  # frames so far that brought a stream nothing: a flood of them is an attack
+    memos_written: Int64  # how many of its own memos were ever written
+    memos: Annotated[Table[Memo], MEMO, OWN_MEMOS]  # blocks seen before that use the dynamic table as it is
+    memo_text: Annotated[Buffer, np.uint8, OWN_MEMOS * MEMO_BYTES]
+    streams: Annotated[
+        Table[Stream], STREAM, RING_MAX
+    ]  # stream s lies at (s // 2 + i) % ring for some i < PROBES, or is ``far``
+    decoder: Decoder
+    block: Annotated[Buffer, np.uint8, BLOCK_BYTES_MAX]  # a header block that comes in pieces
+
+
+HTTP2 = dtype_of(Http2)
+
+
+class Http2Shared(TypedDict):
+    """What a thread's connections share."""
+
+    event: Http2Event
+    memos: Annotated[Table[Memo], MEMO, SHARED_MEMOS]  # blocks seen before that use no dynamic table
+    memo_text: Annotated[Buffer, np.uint8, SHARED_MEMOS * MEMO_BYTES]
+    listed: HeaderList
+    preface: Annotated[Buffer, np.uint8, PREFACE_BYTES]
+
+
+HTTP2_SHARED = dtype_of(Http2Shared)
 
 
 def set_up(connections: np.ndarray, shared: np.ndarray, role: int, ring: int, ring_first: int = 0) -> None:

@@ -10,9 +10,9 @@ buffer, where to begin and where the frame ends, and return how much they consum
 """
 
 from enum import IntEnum
-from typing import Any
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, load_be32, store_be32
 
 
@@ -98,14 +98,14 @@ _OPEN_ACL_ANYONE_3 = 0x6F6E6500
 
 
 @kernel
-def load_i32(buffer: Any, at: int) -> int:
+def load_i32(buffer: Buffer, at: int) -> int:
     """A signed 32-bit integer."""
     value = load_be32(buffer, at)
     return value - 0x100000000 if value > 0x7FFFFFFF else value
 
 
 @kernel
-def frame_size(buffer: Any, at: int, end: int, limit: int) -> int:
+def frame_size(buffer: Buffer, at: int, end: int, limit: int) -> int:
     """Size of the frame at ``at``, its length field included; 0: fewer than 4 bytes are there; negative: JuteError.
 
     The frame may not be whole yet: compare with ``end - at``. ``limit`` is the most bytes a frame may have.
@@ -121,14 +121,14 @@ def frame_size(buffer: Any, at: int, end: int, limit: int) -> int:
 
 
 @kernel
-def finish_frame(out: Any, at: int, end: int) -> int:
+def finish_frame(out: Buffer, at: int, end: int) -> int:
     """Write the length of the frame that begins at ``at`` and ends at ``end``. Returns ``end``."""
     store_be32(out, at, end - at - FRAME_HEADER_BYTES)
     return end
 
 
 @kernel
-def read_length(buffer: Any, at: int, end: int) -> int:
+def read_length(buffer: Buffer, at: int, end: int) -> int:
     """Length of the string or buffer at ``at``: -1 for null, below -1: JuteError. Its bytes lie before ``end``."""
     if end - at < 4:
         return TRUNCATED
@@ -141,7 +141,7 @@ def read_length(buffer: Any, at: int, end: int) -> int:
 
 
 @kernel
-def write_bytes(out: Any, at: int, source: Any, start: int, size: int) -> int:
+def write_bytes(out: Buffer, at: int, source: Buffer, start: int, size: int) -> int:
     """A string or buffer of ``size`` bytes; ``size`` -1 writes null."""
     store_be32(out, at, size)
     if size <= 0:
@@ -151,7 +151,7 @@ def write_bytes(out: Any, at: int, source: Any, start: int, size: int) -> int:
 
 
 @kernel
-def write_path(out: Any, at: int, key: Any, start: int, size: int) -> int:
+def write_path(out: Buffer, at: int, key: Buffer, start: int, size: int) -> int:
     """The path of a key: a slash and the key's bytes. Takes 5 bytes more than the key."""
     store_be32(out, at, size + 1)
     out[at + 4] = 47
@@ -160,7 +160,7 @@ def write_path(out: Any, at: int, key: Any, start: int, size: int) -> int:
 
 
 @kernel
-def write_open_acl(out: Any, at: int) -> int:
+def write_open_acl(out: Buffer, at: int) -> int:
     """A vector of one ACL, world:anyone with all permissions. Writes one byte more than OPEN_ACL_BYTES."""
     store_be32(out, at, 1)
     store_be32(out, at + 4, PERMISSIONS_ALL)
@@ -173,7 +173,7 @@ def write_open_acl(out: Any, at: int) -> int:
 
 
 @kernel
-def skip_acl(buffer: Any, at: int, end: int) -> int:
+def skip_acl(buffer: Buffer, at: int, end: int) -> int:
     """Bytes of the ACL vector at ``at``, or a JuteError."""
     if end - at < 4:
         return TRUNCATED
@@ -192,7 +192,7 @@ def skip_acl(buffer: Any, at: int, end: int) -> int:
 
 
 @kernel
-def skip_strings(buffer: Any, at: int, end: int) -> int:
+def skip_strings(buffer: Buffer, at: int, end: int) -> int:
     """Bytes of the vector of strings at ``at``, or a JuteError."""
     if end - at < 4:
         return TRUNCATED

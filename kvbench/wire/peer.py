@@ -16,6 +16,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 
@@ -106,13 +107,13 @@ NOT_A_MEMBER, NO_PROOF = int(PeerError.NOT_A_MEMBER), int(PeerError.NO_PROOF)
 
 
 @kernel
-def number(buf: Any, at: int, position: int) -> int:
+def number(buf: Buffer, at: int, position: int) -> int:
     """A number of the frame at ``at``, by its position in the body."""
     return load_le64(buf, at + HEADER_BYTES + 8 * position)
 
 
 @kernel
-def put_number(buf: Any, at: int, position: int, value: int) -> None:
+def put_number(buf: Buffer, at: int, position: int, value: int) -> None:
     """Write a number of the frame at ``at``."""
     store_le64(buf, at + HEADER_BYTES + 8 * position, value)
 
@@ -124,25 +125,25 @@ def bytes_at(at: int, numbers: int) -> int:
 
 
 @kernel
-def kind_of(buf: Any, at: int) -> int:
+def kind_of(buf: Buffer, at: int) -> int:
     """Frame."""
     return int(buf[at + 8])
 
 
 @kernel
-def sender_of(buf: Any, at: int) -> int:
+def sender_of(buf: Buffer, at: int) -> int:
     """Position of the member that sent the frame."""
     return int(buf[at + 9])
 
 
 @kernel
-def checksum(buf: Any, at: int, end: int) -> int:
+def checksum(buf: Buffer, at: int, end: int) -> int:
     """Of a frame: its length, and all behind the checksum's place."""
     return crc32c(buf, at + 8, end - at - 8, crc32c(buf, at, 4, 0))
 
 
 @kernel
-def seal(buf: Any, at: int, end: int, kind: int, sender: int) -> int:
+def seal(buf: Buffer, at: int, end: int, kind: int, sender: int) -> int:
     """Write the header of a frame whose body is there. Returns ``end``."""
     store_le32(buf, at, end - at)
     store_le64(buf, at + 8, kind | sender << 8)
@@ -151,7 +152,7 @@ def seal(buf: Any, at: int, end: int, kind: int, sender: int) -> int:
 
 
 @kernel
-def frame_size(buf: Any, at: int, end: int, limit: int) -> int:
+def frame_size(buf: Buffer, at: int, end: int, limit: int) -> int:
     """Bytes of the frame at ``at``, 0 when it is not whole yet, or a PeerError; ``limit`` is the most it may have."""
     if end - at < 4:
         return 0
@@ -164,7 +165,7 @@ def frame_size(buf: Any, at: int, end: int, limit: int) -> int:
 
 
 @kernel
-def open_frame(buf: Any, at: int, end: int) -> int:
+def open_frame(buf: Buffer, at: int, end: int) -> int:
     """Check the whole frame ``buf[at:end]``. Returns its kind, or a PeerError."""
     if end - at < HEADER_BYTES or load_le32(buf, at) != end - at:
         return FRAME_TOO_SHORT
@@ -181,7 +182,7 @@ def open_frame(buf: Any, at: int, end: int) -> int:
 
 @kernel
 def write_hello(
-    buf: Any, at: int, sender: int, to: int, cluster_id: int, members: int, boot: int, proof: int, proof_end: int
+    buf: Buffer, at: int, sender: int, to: int, cluster_id: int, members: int, boot: int, proof: int, proof_end: int
 ) -> int:
     """Who speaks to whom, with the two halves of the proof that ``proves`` looks for."""
     put_number(buf, at, HELLO_FORMAT, FORMAT)
@@ -195,7 +196,7 @@ def write_hello(
 
 
 @kernel
-def read_hello(buf: Any, at: int, end: int, member: int, cluster_id: int, members: int) -> int:
+def read_hello(buf: Buffer, at: int, end: int, member: int, cluster_id: int, members: int) -> int:
     """The sender's position when the frame is the HELLO of another member of this one's cluster, or a PeerError."""
     kind = open_frame(buf, at, end)
     if kind < 0:
@@ -212,13 +213,13 @@ def read_hello(buf: Any, at: int, end: int, member: int, cluster_id: int, member
 
 
 @kernel
-def proves(buf: Any, at: int, proof: int, proof_end: int) -> bool:
+def proves(buf: Buffer, at: int, proof: int, proof_end: int) -> bool:
     """Whether the HELLO at ``at``, which ``read_hello`` took, has this proof. Takes as long for any other one."""
     return (number(buf, at, HELLO_PROOF) ^ proof) | (number(buf, at, HELLO_PROOF + 1) ^ proof_end) == 0
 
 
 @kernel
-def put_message(buf: Any, at: int, message: Any) -> int:
+def put_message(buf: Buffer, at: int, message: Any) -> int:
     """Write the numbers of a ``raft`` MESSAGE into the frame at ``at``. Returns where its entries' bytes begin.
 
     The entries follow (``put_entry``), and ``seal``.
@@ -246,7 +247,7 @@ def put_message(buf: Any, at: int, message: Any) -> int:
 
 
 @kernel
-def put_entry(buf: Any, to: int, source: Any, start: int, size: int) -> int:
+def put_entry(buf: Buffer, to: int, source: Buffer, start: int, size: int) -> int:
     """Write an entry of a message at ``to``. Returns the position behind it."""
     store_le32(buf, to, size)
     copy(buf, to + ENTRY_HEADER_BYTES, source, start, size)
@@ -254,7 +255,7 @@ def put_entry(buf: Any, to: int, source: Any, start: int, size: int) -> int:
 
 
 @kernel
-def read_message(buf: Any, at: int, end: int, message: Any) -> int:
+def read_message(buf: Buffer, at: int, end: int, message: Any) -> int:
     """Read the MESSAGE frame ``buf[at:end]`` that ``open_frame`` took. Returns where its entries begin, or ENTRIES.
 
     Entries first .. last (none when there are no runs) then are there, each a u32 length and as many bytes.
@@ -287,7 +288,7 @@ def read_message(buf: Any, at: int, end: int, message: Any) -> int:
 
 
 @kernel
-def entries_fit(buf: Any, at: int, end: int, message: Any) -> bool:
+def entries_fit(buf: Buffer, at: int, end: int, message: Any) -> bool:
     """Whether ``buf[at:end]`` is exactly the entries first .. last of ``message``, and its runs cover them in order."""
     first, last, runs = int(message["first"]), int(message["last"]), int(message["run_count"])
     if runs == 0:
@@ -311,7 +312,16 @@ def entries_fit(buf: Any, at: int, end: int, message: Any) -> bool:
 
 @kernel
 def write_forward(
-    buf: Any, at: int, sender: int, kind: int, boot: int, request: int, term: int, source: Any, start: int, size: int
+    buf: Buffer,
+    at: int,
+    sender: int,
+    kind: int,
+    boot: int,
+    request: int,
+    term: int,
+    source: Buffer,
+    start: int,
+    size: int,
 ) -> int:
     """A client's write, for the leader of ``term``."""
     put_number(buf, at, FORWARD_KIND, kind)
@@ -324,7 +334,7 @@ def write_forward(
 
 
 @kernel
-def write_refused(buf: Any, at: int, sender: int, boot: int, request: int, code: int) -> int:
+def write_refused(buf: Buffer, at: int, sender: int, boot: int, request: int, code: int) -> int:
     """The leader did not propose a FORWARD."""
     put_number(buf, at, REFUSED_BOOT, boot)
     put_number(buf, at, REFUSED_REQUEST, request)
@@ -333,7 +343,7 @@ def write_refused(buf: Any, at: int, sender: int, boot: int, request: int, code:
 
 
 @kernel
-def write_ask(buf: Any, at: int, sender: int, method: int, boot: int, request: int, term: int, lease_id: int) -> int:
+def write_ask(buf: Buffer, at: int, sender: int, method: int, boot: int, request: int, term: int, lease_id: int) -> int:
     """A question about a lease, for the leader of ``term``."""
     put_number(buf, at, ASK_METHOD, method)
     put_number(buf, at, ASK_BOOT, boot)
@@ -344,7 +354,7 @@ def write_ask(buf: Any, at: int, sender: int, method: int, boot: int, request: i
 
 
 @kernel
-def write_answer(buf: Any, at: int, sender: int, boot: int, request: int, code: int, ttl_s: int, index: int) -> int:
+def write_answer(buf: Buffer, at: int, sender: int, boot: int, request: int, code: int, ttl_s: int, index: int) -> int:
     """The answer to a LEASE_ASK."""
     put_number(buf, at, ANSWER_BOOT, boot)
     put_number(buf, at, ANSWER_REQUEST, request)
@@ -356,7 +366,7 @@ def write_answer(buf: Any, at: int, sender: int, boot: int, request: int, code: 
 
 @kernel
 def write_chunk(
-    buf: Any,
+    buf: Buffer,
     at: int,
     sender: int,
     raft_term: int,
@@ -364,7 +374,7 @@ def write_chunk(
     term: int,
     file_bytes: int,
     offset: int,
-    source: Any,
+    source: Buffer,
     start: int,
     size: int,
 ) -> int:
@@ -380,7 +390,7 @@ def write_chunk(
 
 
 @kernel
-def write_wanted(buf: Any, at: int, sender: int, index: int, offset: int) -> int:
+def write_wanted(buf: Buffer, at: int, sender: int, index: int, offset: int) -> int:
     """What the receiver of a snapshot wants next."""
     put_number(buf, at, WANTED_INDEX, index)
     put_number(buf, at, WANTED_OFFSET, offset)

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers
 from kvbench.rt.buffer import copy
 
 
@@ -50,7 +51,7 @@ def varint_bytes(value: int) -> int:
 
 
 @kernel
-def write_varint(buf: Any, at: int, value: int) -> int:
+def write_varint(buf: Buffer, at: int, value: int) -> int:
     """Write an int64 as a varint (negative: as its 64 bits)."""
     if value < 0:
         for i in range(9):
@@ -66,7 +67,7 @@ def write_varint(buf: Any, at: int, value: int) -> int:
 
 
 @kernel
-def write_varint_field(buf: Any, at: int, number: int, value: int) -> int:
+def write_varint_field(buf: Buffer, at: int, number: int, value: int) -> int:
     """Write field ``number`` (below 16) as a varint, or nothing if it is 0, the default."""
     if value == 0:
         return at
@@ -81,14 +82,14 @@ def varint_field_bytes(value: int) -> int:
 
 
 @kernel
-def write_length(buf: Any, at: int, number: int, size: int) -> int:
+def write_length(buf: Buffer, at: int, number: int, size: int) -> int:
     """Write the tag and length of field ``number`` (below 16) whose ``size`` bytes follow."""
     buf[at] = number << 3 | BYTES
     return write_varint(buf, at + 1, size)
 
 
 @kernel
-def write_bytes_field(buf: Any, at: int, number: int, source: Any, start: int, size: int) -> int:
+def write_bytes_field(buf: Buffer, at: int, number: int, source: Buffer, start: int, size: int) -> int:
     """Write ``size`` bytes of ``source`` as field ``number`` (below 16), or nothing if there are none."""
     if size == 0:
         return at
@@ -110,7 +111,7 @@ def message_field_bytes(size: int) -> int:
 
 
 @kernel
-def read_varint(buf: Any, at: int, end: int) -> tuple[int, int]:
+def read_varint(buf: Buffer, at: int, end: int) -> tuple[int, int]:
     """(value, position behind it), or (error, error)."""
     if at < end:
         byte = int(buf[at])
@@ -131,7 +132,7 @@ def read_varint(buf: Any, at: int, end: int) -> tuple[int, int]:
 
 
 @kernel
-def next_field(buf: Any, at: int, end: int) -> tuple[int, int, int]:
+def next_field(buf: Buffer, at: int, end: int) -> tuple[int, int, int]:
     """The field at ``at`` of a message that ends at ``end`` (at < end): (tag, value, position behind the field).
 
     The tag is number << 3 | wire type. For VARINT the value is the number; for BYTES it is where the content begins
@@ -176,7 +177,7 @@ def new_fields() -> Any:
 
 
 @kernel
-def read_message(buf: Any, at: int, end: int, varints: int, contents: int, fields: Any) -> int:
+def read_message(buf: Buffer, at: int, end: int, varints: int, contents: int, fields: Numbers) -> int:
     """Decode the top level of a message: its known fields by number. Returns 0 or a negative ProtobufError.
 
     ``varints`` and ``contents`` have bit n set when field n is a number or BYTES. Of field n, ``fields[n]`` is the

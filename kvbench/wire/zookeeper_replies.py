@@ -4,11 +4,12 @@ Source: zookeeper.jute (org.apache.zookeeper.proto and .data.Stat), MultiRespons
 that takes an xid writes a whole frame; the others write records.
 """
 
-from typing import Any
+from typing import TypedDict
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int32, Int64, Numbers, dtype_of
 from kvbench.rt.buffer import load_be64, store_be32, store_be64
 from kvbench.wire.jute import (
     CHECK,
@@ -34,47 +35,48 @@ from kvbench.wire.jute import (
     write_bytes,
 )
 
-STAT = np.dtype(
-    [
-        ("czxid", np.int64),
-        ("mzxid", np.int64),
-        ("ctime_ms", np.int64),
-        ("mtime_ms", np.int64),
-        ("ephemeral_owner", np.int64),
-        ("pzxid", np.int64),
-        ("version", np.int32),
-        ("cversion", np.int32),
-        ("aversion", np.int32),
-        ("data_bytes", np.int32),
-        ("children", np.int32),
-    ],
-    align=True,
-)
 
-REPLY = np.dtype(
-    [
-        ("zxid", np.int64),
-        ("session_id", np.int64),  # ConnectResponse
-        ("timeout_ms", np.int32),  # ConnectResponse; 0: the session asked for has expired
-        ("protocol_version", np.int32),
-        ("read_only", np.int32),
-        ("xid", np.int32),
-        ("error", np.int32),  # ZERR_*
-        ("data_at", np.int32),  # getData: data; create, sync, notification: path; ConnectResponse: password
-        ("data_bytes", np.int32),  # -1: null
-        ("stat_at", np.int32),  # where the Stat lies
-        ("count", np.int32),  # children, or members of a multi
-        ("failed", np.int32),  # multi: the first member that failed, -1: none
-        ("failed_error", np.int32),  # multi: its ZERR_*
-        ("event_type", np.int32),  # notification: NODE_*, -1: none (a change of the session's state)
-        ("event_state", np.int32),
-    ],
-    align=True,
-)
-"""What a server's frame decodes to; each decoder sets the fields that its docstring names.
+class Stat(TypedDict):
+    czxid: Int64
+    mzxid: Int64
+    ctime_ms: Int64
+    mtime_ms: Int64
+    ephemeral_owner: Int64
+    pzxid: Int64
+    version: Int32
+    cversion: Int32
+    aversion: Int32
+    data_bytes: Int32
+    children: Int32
 
-Positions are offsets into the buffer that was decoded.
-"""
+
+STAT = dtype_of(Stat)
+
+
+class Reply(TypedDict):
+    """What a server's frame decodes to; each decoder sets the fields that its docstring names.
+
+    Positions are offsets into the buffer that was decoded.
+    """
+
+    zxid: Int64
+    session_id: Int64  # ConnectResponse
+    timeout_ms: Int32  # ConnectResponse; 0: the session asked for has expired
+    protocol_version: Int32
+    read_only: Int32
+    xid: Int32
+    error: Int32  # ZERR_*
+    data_at: Int32  # getData: data; create, sync, notification: path; ConnectResponse: password
+    data_bytes: Int32  # -1: null
+    stat_at: Int32  # where the Stat lies
+    count: Int32  # children, or members of a multi
+    failed: Int32  # multi: the first member that failed, -1: none
+    failed_error: Int32  # multi: its ZERR_*
+    event_type: Int32  # notification: NODE_*, -1: none (a change of the session's state)
+    event_state: Int32
+
+
+REPLY = dtype_of(Reply)
 
 STAT_MZXID_AT = 8
 STAT_VERSION_AT = 32
@@ -83,7 +85,9 @@ STAT_PZXID_AT = 60
 
 
 @kernel
-def write_connect_response(out: Any, at: int, timeout_ms: int, session_id: int, password: Any, password_at: int) -> int:
+def write_connect_response(
+    out: Buffer, at: int, timeout_ms: int, session_id: int, password: Buffer, password_at: int
+) -> int:
     """ConnectResponse of a server that is not read-only."""
     store_be32(out, at + 4, 0)
     store_be32(out, at + 8, timeout_ms)
@@ -94,7 +98,7 @@ def write_connect_response(out: Any, at: int, timeout_ms: int, session_id: int, 
 
 
 @kernel
-def decode_connect_response(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_connect_response(buffer: Buffer, at: int, end: int, into: Reply) -> int:
     """ConnectResponse in the frame at ``at`` that ends at ``end``. Returns bytes consumed.
 
     Sets protocol_version, timeout_ms, session_id, read_only, data_at and data_bytes (the password). Servers before
@@ -121,7 +125,7 @@ def decode_connect_response(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def write_reply_header(out: Any, at: int, xid: int, zxid: int, error: int) -> int:
+def write_reply_header(out: Buffer, at: int, xid: int, zxid: int, error: int) -> int:
     """Room for the frame's length and a ReplyHeader."""
     store_be32(out, at + 4, xid)
     store_be64(out, at + 8, zxid)
@@ -130,7 +134,7 @@ def write_reply_header(out: Any, at: int, xid: int, zxid: int, error: int) -> in
 
 
 @kernel
-def decode_reply_header(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_reply_header(buffer: Buffer, at: int, end: int, into: Reply) -> int:
     """The ReplyHeader of the frame at ``at``: sets xid, zxid, error. Returns bytes consumed, the length included."""
     if end - at < FRAME_HEADER_BYTES + REPLY_HEADER_BYTES:
         return TRUNCATED
@@ -141,13 +145,13 @@ def decode_reply_header(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def write_reply(out: Any, at: int, xid: int, zxid: int, error: int) -> int:
+def write_reply(out: Buffer, at: int, xid: int, zxid: int, error: int) -> int:
     """A reply without a record: delete, ping, closeSession, auth, setWatches, check, and every failure."""
     return finish_frame(out, at, write_reply_header(out, at, xid, zxid, error))
 
 
 @kernel
-def write_path_reply(out: Any, at: int, xid: int, zxid: int, path: Any, path_at: int, path_bytes: int) -> int:
+def write_path_reply(out: Buffer, at: int, xid: int, zxid: int, path: Buffer, path_at: int, path_bytes: int) -> int:
     """The reply of create and sync."""
     end = write_reply_header(out, at, xid, zxid, 0)
     return finish_frame(out, at, write_bytes(out, end, path, path_at, path_bytes))
@@ -155,7 +159,7 @@ def write_path_reply(out: Any, at: int, xid: int, zxid: int, path: Any, path_at:
 
 @kernel
 def write_data_reply(
-    out: Any, at: int, xid: int, zxid: int, data: Any, data_at: int, data_bytes: int, stat: Any
+    out: Buffer, at: int, xid: int, zxid: int, data: Buffer, data_at: int, data_bytes: int, stat: Stat
 ) -> int:
     """The reply of getData, and of create2 with a path as data; ``stat`` is a STAT."""
     end = write_reply_header(out, at, xid, zxid, 0)
@@ -164,7 +168,7 @@ def write_data_reply(
 
 
 @kernel
-def write_stat_reply(out: Any, at: int, xid: int, zxid: int, stat: Any) -> int:
+def write_stat_reply(out: Buffer, at: int, xid: int, zxid: int, stat: Stat) -> int:
     """The reply of setData and exists; ``stat`` is a STAT."""
     end = write_reply_header(out, at, xid, zxid, 0)
     return finish_frame(out, at, write_stat(out, end, stat))
@@ -172,7 +176,7 @@ def write_stat_reply(out: Any, at: int, xid: int, zxid: int, stat: Any) -> int:
 
 @kernel
 def write_children_reply(
-    out: Any, at: int, xid: int, zxid: int, names: Any, places: Any, count: int, stat: Any, with_stat: int
+    out: Buffer, at: int, xid: int, zxid: int, names: Buffer, places: Numbers, count: int, stat: Stat, with_stat: int
 ) -> int:
     """The reply of getChildren, or getChildren2 (``with_stat``). ``places`` int64[2 * count]: where in ``names`` each
     child's name begins, and its length."""
@@ -187,7 +191,7 @@ def write_children_reply(
 
 
 @kernel
-def write_stat(out: Any, at: int, stat: Any) -> int:
+def write_stat(out: Buffer, at: int, stat: Stat) -> int:
     """A STAT as a record: STAT_BYTES."""
     store_be64(out, at, stat["czxid"])
     store_be64(out, at + 8, stat["mzxid"])
@@ -204,7 +208,7 @@ def write_stat(out: Any, at: int, stat: Any) -> int:
 
 
 @kernel
-def decode_data(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_data(buffer: Buffer, at: int, end: int, into: Reply) -> int:
     """The record of getData's reply at ``at``: sets data_at, data_bytes and stat_at. Returns bytes consumed."""
     size = read_length(buffer, at, end)
     if size < -1:
@@ -221,7 +225,7 @@ def decode_data(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def decode_stat_place(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_stat_place(buffer: Buffer, at: int, end: int, into: Reply) -> int:
     """The record of setData's and exists' reply: sets stat_at. Returns bytes consumed."""
     if end - at < STAT_BYTES:
         return TRUNCATED
@@ -232,7 +236,7 @@ def decode_stat_place(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def decode_children(buffer: Any, at: int, end: int, with_stat: int, into: Any) -> int:
+def decode_children(buffer: Buffer, at: int, end: int, with_stat: int, into: Reply) -> int:
     """The record of getChildren's reply, or getChildren2's (``with_stat``): sets count and stat_at."""
     if end - at < 4:
         return TRUNCATED
@@ -251,7 +255,7 @@ def decode_children(buffer: Any, at: int, end: int, with_stat: int, into: Any) -
 
 
 @kernel
-def decode_event(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_event(buffer: Buffer, at: int, end: int, into: Reply) -> int:
     """A notification's record, behind the ReplyHeader: sets event_type, event_state, data_at and data_bytes (path)."""
     if end - at < 8:
         return TRUNCATED
@@ -267,7 +271,7 @@ def decode_event(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def multi_result_size(buffer: Any, at: int, end: int) -> int:
+def multi_result_size(buffer: Buffer, at: int, end: int) -> int:
     """Bytes of one result of a multi, header included, or a JuteError."""
     if end - at < MULTI_HEADER_BYTES:
         return TRUNCATED
@@ -288,7 +292,7 @@ def multi_result_size(buffer: Any, at: int, end: int) -> int:
 
 
 @kernel
-def decode_multi(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_multi(buffer: Buffer, at: int, end: int, into: Reply) -> int:
     """The record of a multi's reply: sets count, failed and failed_error. Returns bytes consumed.
 
     A multi that failed has an error for each member: 0 for those before the one that failed, then its own, then
@@ -317,7 +321,7 @@ def decode_multi(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def write_error_result(out: Any, at: int, error: int) -> int:
+def write_error_result(out: Buffer, at: int, error: int) -> int:
     """ErrorResult record of one member of a multi that failed, its header included."""
     store_be32(out, at, ERROR)
     out[at + 4] = 0
@@ -327,7 +331,7 @@ def write_error_result(out: Any, at: int, error: int) -> int:
 
 
 @kernel
-def write_create_result(out: Any, at: int, path: Any, path_at: int, path_bytes: int) -> int:
+def write_create_result(out: Buffer, at: int, path: Buffer, path_at: int, path_bytes: int) -> int:
     """The record of a multi's create that succeeded, its header included."""
     store_be32(out, at, CREATE)
     out[at + 4] = 0
@@ -336,7 +340,7 @@ def write_create_result(out: Any, at: int, path: Any, path_at: int, path_bytes: 
 
 
 @kernel
-def write_set_data_result(out: Any, at: int, stat: Any) -> int:
+def write_set_data_result(out: Buffer, at: int, stat: Stat) -> int:
     """The record of a multi's setData that succeeded, its header included."""
     store_be32(out, at, SET_DATA)
     out[at + 4] = 0
@@ -345,7 +349,7 @@ def write_set_data_result(out: Any, at: int, stat: Any) -> int:
 
 
 @kernel
-def write_empty_result(out: Any, at: int, kind: int) -> int:
+def write_empty_result(out: Buffer, at: int, kind: int) -> int:
     """The record of a multi's delete or check (``kind``) that succeeded: its header only."""
     store_be32(out, at, kind)
     out[at + 4] = 0

@@ -4,11 +4,12 @@ Source: zookeeper.jute (org.apache.zookeeper.proto) and MultiOperationRecord. Ev
 its length included, unless it says "record"; a key becomes the path "/" + key.
 """
 
-from typing import Any
+from typing import TypedDict
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int32, Int64, dtype_of
 from kvbench.rt.buffer import load_be64, store_be32, store_be64
 from kvbench.wire.jute import (
     AUTH,
@@ -49,39 +50,41 @@ from kvbench.wire.jute import (
     write_path,
 )
 
-CONNECT_REQUEST = np.dtype(
-    [
-        ("last_zxid", np.int64),
-        ("session_id", np.int64),
-        ("protocol_version", np.int32),
-        ("timeout_ms", np.int32),
-        ("password_at", np.int32),
-        ("password_bytes", np.int32),
-        ("read_only", np.int32),
-    ],
-    align=True,
-)
-"""A decoded ConnectRequest; positions are offsets into the buffer it was decoded from."""
 
-REQUEST = np.dtype(
-    [
-        ("xid", np.int32),
-        ("type", np.int32),
-        ("path_at", np.int32),
-        ("path_bytes", np.int32),  # -1: no path or a null one
-        ("data_at", np.int32),
-        ("data_bytes", np.int32),  # -1: no data or null
-        ("version", np.int32),
-        ("flags", np.int32),  # create: kind of node
-        ("watch", np.int32),
-        ("done", np.int32),  # member of a multi: 1 behind the last one
-    ],
-    align=True,
-)
-"""A decoded request, or a member of a multi, whose fields depend on ``type``.
+class ConnectRequest(TypedDict):
+    """A decoded ConnectRequest; positions are offsets into the buffer it was decoded from."""
 
-Of a multi's frame ``data_at`` is where its members begin. AUTH has its scheme in path, its credentials in data.
-"""
+    last_zxid: Int64
+    session_id: Int64
+    protocol_version: Int32
+    timeout_ms: Int32
+    password_at: Int32
+    password_bytes: Int32
+    read_only: Int32
+
+
+CONNECT_REQUEST = dtype_of(ConnectRequest)
+
+
+class Request(TypedDict):
+    """A decoded request, or a member of a multi, whose fields depend on ``type``.
+
+    Of a multi's frame ``data_at`` is where its members begin. AUTH has its scheme in path, its credentials in data.
+    """
+
+    xid: Int32
+    type: Int32
+    path_at: Int32
+    path_bytes: Int32  # -1: no path or a null one
+    data_at: Int32
+    data_bytes: Int32  # -1: no data or null
+    version: Int32
+    flags: Int32  # create: kind of node
+    watch: Int32
+    done: Int32  # member of a multi: 1 behind the last one
+
+
+REQUEST = dtype_of(Request)
 
 CREATE_BYTES = FRAME_HEADER_BYTES + REQUEST_HEADER_BYTES + 5 + 4 + OPEN_ACL_BYTES + 4
 """Size of a create's frame without the bytes of key and value."""
@@ -103,7 +106,7 @@ _DIGE, _ST = 0x64696765, 0x73740000
 
 @kernel
 def write_connect(
-    out: Any, at: int, last_zxid: int, timeout_ms: int, session_id: int, password: Any, password_at: int
+    out: Buffer, at: int, last_zxid: int, timeout_ms: int, session_id: int, password: Buffer, password_at: int
 ) -> int:
     """ConnectRequest, read-only servers refused. ``password`` has PASSWORD_BYTES, zeros for a new session."""
     store_be32(out, at + 4, 0)
@@ -116,7 +119,7 @@ def write_connect(
 
 
 @kernel
-def decode_connect(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_connect(buffer: Buffer, at: int, end: int, into: Request) -> int:
     """ConnectRequest in the frame at ``at`` that ends at ``end``, into a CONNECT_REQUEST. Returns bytes consumed.
 
     Clients before 3.4 leave the last field, readOnly, out.
@@ -143,7 +146,7 @@ def decode_connect(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def write_header(out: Any, at: int, xid: int, kind: int) -> int:
+def write_header(out: Buffer, at: int, xid: int, kind: int) -> int:
     """Room for the frame's length and a RequestHeader."""
     store_be32(out, at + 4, xid)
     store_be32(out, at + 8, kind)
@@ -152,7 +155,15 @@ def write_header(out: Any, at: int, xid: int, kind: int) -> int:
 
 @kernel
 def write_create_record(
-    out: Any, at: int, key: Any, key_at: int, key_bytes: int, value: Any, value_at: int, value_bytes: int, flags: int
+    out: Buffer,
+    at: int,
+    key: Buffer,
+    key_at: int,
+    key_bytes: int,
+    value: Buffer,
+    value_at: int,
+    value_bytes: int,
+    flags: int,
 ) -> int:
     """CreateRequest record with an open ACL."""
     end = write_path(out, at, key, key_at, key_bytes)
@@ -164,13 +175,13 @@ def write_create_record(
 
 @kernel
 def write_create(
-    out: Any,
+    out: Buffer,
     at: int,
     xid: int,
-    key: Any,
+    key: Buffer,
     key_at: int,
     key_bytes: int,
-    value: Any,
+    value: Buffer,
     value_at: int,
     value_bytes: int,
     flags: int,
@@ -186,7 +197,15 @@ def write_create(
 
 @kernel
 def write_set_data_record(
-    out: Any, at: int, key: Any, key_at: int, key_bytes: int, value: Any, value_at: int, value_bytes: int, version: int
+    out: Buffer,
+    at: int,
+    key: Buffer,
+    key_at: int,
+    key_bytes: int,
+    value: Buffer,
+    value_at: int,
+    value_bytes: int,
+    version: int,
 ) -> int:
     """SetDataRequest record; version -1 sets whatever the version is."""
     end = write_path(out, at, key, key_at, key_bytes)
@@ -197,13 +216,13 @@ def write_set_data_record(
 
 @kernel
 def write_set_data(
-    out: Any,
+    out: Buffer,
     at: int,
     xid: int,
-    key: Any,
+    key: Buffer,
     key_at: int,
     key_bytes: int,
-    value: Any,
+    value: Buffer,
     value_at: int,
     value_bytes: int,
     version: int,
@@ -215,7 +234,7 @@ def write_set_data(
 
 
 @kernel
-def write_get(out: Any, at: int, xid: int, kind: int, key: Any, key_at: int, key_bytes: int, watch: int) -> int:
+def write_get(out: Buffer, at: int, xid: int, kind: int, key: Buffer, key_at: int, key_bytes: int, watch: int) -> int:
     """exists, getData, getChildren or getChildren2 (``kind``), all {path, watch}: GET_BYTES + key_bytes."""
     end = write_header(out, at, xid, kind)
     end = write_path(out, end, key, key_at, key_bytes)
@@ -224,7 +243,9 @@ def write_get(out: Any, at: int, xid: int, kind: int, key: Any, key_at: int, key
 
 
 @kernel
-def write_versioned(out: Any, at: int, xid: int, kind: int, key: Any, key_at: int, key_bytes: int, version: int) -> int:
+def write_versioned(
+    out: Buffer, at: int, xid: int, kind: int, key: Buffer, key_at: int, key_bytes: int, version: int
+) -> int:
     """delete or check (``kind``), both {path, version}: DELETE_BYTES + key_bytes."""
     end = write_header(out, at, xid, kind)
     end = write_path(out, end, key, key_at, key_bytes)
@@ -233,7 +254,7 @@ def write_versioned(out: Any, at: int, xid: int, kind: int, key: Any, key_at: in
 
 
 @kernel
-def write_sync(out: Any, at: int, xid: int, key: Any, key_at: int, key_bytes: int) -> int:
+def write_sync(out: Buffer, at: int, xid: int, key: Buffer, key_at: int, key_bytes: int) -> int:
     """sync: SYNC_BYTES + key_bytes."""
     end = write_header(out, at, xid, SYNC)
     end = write_path(out, end, key, key_at, key_bytes)
@@ -241,19 +262,19 @@ def write_sync(out: Any, at: int, xid: int, key: Any, key_at: int, key_bytes: in
 
 
 @kernel
-def write_ping(out: Any, at: int) -> int:
+def write_ping(out: Buffer, at: int) -> int:
     """ping: PING_BYTES."""
     return finish_frame(out, at, write_header(out, at, XID_PING, PING))
 
 
 @kernel
-def write_close_session(out: Any, at: int, xid: int) -> int:
+def write_close_session(out: Buffer, at: int, xid: int) -> int:
     """closeSession: PING_BYTES."""
     return finish_frame(out, at, write_header(out, at, xid, CLOSE_SESSION))
 
 
 @kernel
-def write_digest_auth(out: Any, at: int, credentials: Any, credentials_at: int, credentials_bytes: int) -> int:
+def write_digest_auth(out: Buffer, at: int, credentials: Buffer, credentials_at: int, credentials_bytes: int) -> int:
     """AuthPacket of scheme "digest", credentials "user:password": AUTH_BYTES and those of the credentials."""
     end = write_header(out, at, XID_AUTH, AUTH)
     store_be32(out, end, 0)
@@ -265,7 +286,7 @@ def write_digest_auth(out: Any, at: int, credentials: Any, credentials_at: int, 
 
 
 @kernel
-def write_multi_header(out: Any, at: int, kind: int, done: int, error: int) -> int:
+def write_multi_header(out: Buffer, at: int, kind: int, done: int, error: int) -> int:
     """MultiHeader record, before each member and, with ERROR, 1, -1, behind the last: MULTI_HEADER_BYTES."""
     store_be32(out, at, kind)
     out[at + 4] = done
@@ -274,13 +295,13 @@ def write_multi_header(out: Any, at: int, kind: int, done: int, error: int) -> i
 
 
 @kernel
-def write_multi_end(out: Any, at: int) -> int:
+def write_multi_end(out: Buffer, at: int) -> int:
     """The header that ends a multi's request or response."""
     return write_multi_header(out, at, ERROR, 1, -1)
 
 
 @kernel
-def _clear(into: Any) -> None:
+def _clear(into: Request) -> None:
     into["path_at"] = 0
     into["path_bytes"] = -1
     into["data_at"] = 0
@@ -292,7 +313,7 @@ def _clear(into: Any) -> None:
 
 
 @kernel
-def _decode_path(buffer: Any, at: int, end: int, into: Any) -> int:
+def _decode_path(buffer: Buffer, at: int, end: int, into: Request) -> int:
     size = read_length(buffer, at, end)
     if size == -1:
         return NULL_PATH
@@ -304,7 +325,7 @@ def _decode_path(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def _decode_data(buffer: Any, at: int, end: int, into: Any) -> int:
+def _decode_data(buffer: Buffer, at: int, end: int, into: Request) -> int:
     size = read_length(buffer, at, end)
     if size < -1:
         return size
@@ -314,7 +335,7 @@ def _decode_data(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def _decode_auth(buffer: Any, at: int, end: int, into: Any) -> int:
+def _decode_auth(buffer: Buffer, at: int, end: int, into: Request) -> int:
     if end - at < 4:
         return TRUNCATED
     scheme = _decode_path(buffer, at + 4, end, into)
@@ -325,7 +346,7 @@ def _decode_auth(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def _decode_watches(buffer: Any, at: int, end: int) -> int:
+def _decode_watches(buffer: Buffer, at: int, end: int) -> int:
     position = at + 8
     for _ in range(3):
         size = skip_strings(buffer, position, end)
@@ -336,7 +357,7 @@ def _decode_watches(buffer: Any, at: int, end: int) -> int:
 
 
 @kernel
-def decode_record(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_record(buffer: Buffer, at: int, end: int, into: Request) -> int:
     """The record of a request whose ``type`` is already in ``into``. Returns bytes consumed, or a JuteError."""
     kind = int(into["type"])
     _clear(into)
@@ -385,7 +406,7 @@ def decode_record(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def decode_request(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_request(buffer: Buffer, at: int, end: int, into: Request) -> int:
     """The request in the frame at ``at`` that ends at ``end``, into a REQUEST. Returns bytes consumed.
 
     A multi's members are read with ``decode_multi_member`` from its ``data_at`` on.
@@ -402,7 +423,7 @@ def decode_request(buffer: Any, at: int, end: int, into: Any) -> int:
 
 
 @kernel
-def decode_multi_member(buffer: Any, at: int, end: int, into: Any) -> int:
+def decode_multi_member(buffer: Buffer, at: int, end: int, into: Request) -> int:
     """One member of a multi, into a REQUEST whose ``done`` is 1 behind the last. Returns bytes consumed."""
     if end - at < MULTI_HEADER_BYTES:
         return TRUNCATED
