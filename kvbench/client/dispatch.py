@@ -3,10 +3,10 @@
 Both clients' states are always passed; the one not in use is an empty one of the same type.
 """
 
-from typing import Any
-
 from kvbench.client import etcd, zookeeper
 from kvbench.client import operations as table
+from kvbench.client.etcd_records import EtcdClient
+from kvbench.client.zookeeper_records import ZooKeeperClient
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Table
 from kvbench.net.net_records import Net
@@ -20,7 +20,7 @@ PROTOCOLS = {kind: _NUMBERS[protocol] for kind, protocol in table.PROTOCOLS.item
 
 
 @kernel
-def opened(protocol: int, first: Any, second: Any, net: Net, connection: int, now: int) -> int:
+def opened(protocol: int, first: EtcdClient, second: ZooKeeperClient, net: Net, connection: int, now: int) -> int:
     """TCP is up: write the greeting."""
     if protocol == ETCD:
         return int(etcd.opened(first, net, connection, now))
@@ -30,8 +30,8 @@ def opened(protocol: int, first: Any, second: Any, net: Net, connection: int, no
 @kernel
 def submit(
     protocol: int,
-    first: Any,
-    second: Any,
+    first: EtcdClient,
+    second: ZooKeeperClient,
     net: Net,
     connection: int,
     slot: int,
@@ -48,7 +48,14 @@ def submit(
 
 @kernel
 def receive(
-    protocol: int, first: Any, second: Any, net: Net, connection: int, now: int, outcomes: Table[Outcome], count: int
+    protocol: int,
+    first: EtcdClient,
+    second: ZooKeeperClient,
+    net: Net,
+    connection: int,
+    now: int,
+    outcomes: Table[Outcome],
+    count: int,
 ) -> int:
     """Decode what was read: the new number of outcomes, or a negative code."""
     if protocol == ETCD:
@@ -57,7 +64,9 @@ def receive(
 
 
 @kernel
-def close_session(protocol: int, first: Any, second: Any, net: Net, connection: int, now: int) -> int:
+def close_session(
+    protocol: int, first: EtcdClient, second: ZooKeeperClient, net: Net, connection: int, now: int
+) -> int:
     """The run is over: 1: a farewell is written, after which the server closes the connection; 0: none is due."""
     if protocol == ETCD:
         return 0
@@ -65,7 +74,9 @@ def close_session(protocol: int, first: Any, second: Any, net: Net, connection: 
 
 
 @kernel
-def cancel(protocol: int, first: Any, second: Any, net: Net, connection: int, slot: int, now: int) -> int:
+def cancel(
+    protocol: int, first: EtcdClient, second: ZooKeeperClient, net: Net, connection: int, slot: int, now: int
+) -> int:
     """Drop the answer of a request that timed out."""
     if protocol == ETCD:
         return int(etcd.cancel(first, net, connection, slot, now))
@@ -73,7 +84,7 @@ def cancel(protocol: int, first: Any, second: Any, net: Net, connection: int, sl
 
 
 @kernel
-def tick(protocol: int, first: Any, second: Any, net: Net, connection: int, now: int) -> int:
+def tick(protocol: int, first: EtcdClient, second: ZooKeeperClient, net: Net, connection: int, now: int) -> int:
     """Pings and keep-alives; negative: the connection is dead."""
     if protocol == ETCD:
         return int(etcd.tick(first, net, connection, now))
@@ -82,7 +93,13 @@ def tick(protocol: int, first: Any, second: Any, net: Net, connection: int, now:
 
 @kernel
 def lost(
-    protocol: int, first: Any, second: Any, net: Net, connection: int, outcomes: Table[Outcome], count: int
+    protocol: int,
+    first: EtcdClient,
+    second: ZooKeeperClient,
+    net: Net,
+    connection: int,
+    outcomes: Table[Outcome],
+    count: int,
 ) -> int:
     """An outcome for each request on a connection that is gone."""
     if protocol == ETCD:

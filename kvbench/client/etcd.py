@@ -35,10 +35,8 @@ from kvbench.client.etcd_records import (
 )
 from kvbench.client.etcd_submit import (
     FRAMES_BYTES,
-    KEEP_ALIVE,
     REQUEST_TOO_LARGE,
     UNIMPLEMENTED,
-    WATCH,
     keep_alive_fits,
     message_bytes,
     method_of,
@@ -46,6 +44,7 @@ from kvbench.client.etcd_submit import (
     start_call,
     start_data,
     start_large,
+    step_of,
     window_of_large,
     write_keep_alive,
     write_message,
@@ -56,7 +55,7 @@ from kvbench.jit.records import Buffer, Table
 from kvbench.net import table
 from kvbench.net.net_records import Connection, Net
 from kvbench.ops.errors import ErrorCode
-from kvbench.ops.kinds import Kind
+from kvbench.ops.kinds import LEASE_KEEP_ALIVE, MAKE_PARENT, WATCH
 from kvbench.ops.request_records import Operation, Outcome
 from kvbench.wire import etcd_methods, grpc, grpc_pool, http2, http2_frames
 from kvbench.wire.http2_records import (
@@ -79,7 +78,6 @@ from kvbench.wire.http2_records import (
 __all__ = ["EtcdClient", "last_error", "new_client"]
 
 
-MAKE_PARENT = int(Kind.MAKE_PARENT)
 CONNECTION_LOST = int(ErrorCode.CONNECTION_LOST)
 
 
@@ -112,7 +110,7 @@ def submit(
 ) -> int:
     """Encode ``operations[0:count]`` as the request of ``slot``: 1 accepted, 0 blocked, negative: -ErrorCode."""
     operation = operations[0]
-    kind, step = int(operation["kind"]), int(operation["step"])
+    kind, step = int(operation["kind"]), step_of(operation)
     link, shared, tx = client.links[connection], client.shared[0], net.tx
     record = net.connections[connection]
     if link["large_place"] >= 0:
@@ -132,7 +130,7 @@ def submit(
         return 0
     base = connection * net.tx_bytes
     begin = base + int(record["tx_end"])
-    if kind == KEEP_ALIVE:
+    if kind == LEASE_KEEP_ALIVE:
         if not keep_alive_fits(link, body):
             return 0
         end = write_keep_alive(link, shared, tx, begin, slot, int(operation["lease_id"]))
@@ -187,7 +185,7 @@ def _submit_large(
     buffer = grpc_pool.take(shared["pool"], arena, size + grpc.PREFIX_BYTES)
     if buffer < 0:
         return 0 if shared["pool"]["live"] > 0 else -REQUEST_TOO_LARGE
-    kind, step = int(operations[0]["kind"]), int(operations[0]["step"])
+    kind, step = int(operations[0]["kind"]), step_of(operations[0])
     base = connection * net.tx_bytes
     begin = base + int(record["tx_end"])
     place, at = start_call(link, shared, net.tx, begin, slot, kind, step, method)

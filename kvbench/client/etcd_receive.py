@@ -4,24 +4,29 @@ import numpy as np
 
 from kvbench.client.etcd_records import DROPPED, Call, Link, Shared
 from kvbench.client.etcd_submit import (
-    CAS,
-    DELETE,
-    KEEP_ALIVE,
-    LEASE_GRANT,
-    LEASE_REVOKE,
-    RANGE,
-    READ_MODIFY_WRITE,
-    TXN,
-    WATCH,
     drop_large,
 )
 from kvbench.client.outcomes import NOT_TAKEN, append
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Numbers, Table
 from kvbench.ops.errors import OVERLOAD_TEXT, ErrorCode
+from kvbench.ops.kinds import (
+    CAS,
+    DELETE,
+    GET,
+    GET_SERIALIZABLE,
+    LEASE_GRANT,
+    LEASE_KEEP_ALIVE,
+    LEASE_REVOKE,
+    RANGE,
+    READ_MODIFY_WRITE,
+    TXN,
+    WATCH,
+)
 from kvbench.ops.request_records import Outcome
 from kvbench.rt.buffer import equal, load_le64
 from kvbench.wire import etcd_responses, grpc, http2_frames
+from kvbench.wire.etcd_requests import OP_RANGE, OPERATION_BYTES
 from kvbench.wire.http2_records import CANCEL
 from kvbench.wire.protobuf import BYTES, COUNTS, ENDS, STARTS, VARINT, next_field, read_message
 
@@ -47,7 +52,7 @@ def abandon(link: Link, shared: Shared, arena: Buffer, place: int) -> None:
         drop_large(link, shared, arena)
     if link["held_place"] == place:
         link["held_place"] = -1
-    if call["kind"] != WATCH and call["kind"] != KEEP_ALIVE:
+    if call["kind"] != WATCH and call["kind"] != LEASE_KEEP_ALIVE:
         link["unary"] -= 1
 
 
@@ -62,7 +67,7 @@ def finish(
     call = link["calls"][place]
     abandon(link, shared, arena, place)
     kind = int(call["kind"])
-    if kind == KEEP_ALIVE:
+    if kind == LEASE_KEEP_ALIVE:
         link["keep_alive_place"] = -1
         link["keep_alive_code"] = UNAVAILABLE if code == OK else code
         link["waiting"] = 1
@@ -87,7 +92,7 @@ def fail_keep_alives(link: Link, outcomes: Table[Outcome], count: int, code: int
         slot = int(link["keep_alives"][link["keep_alives_answered"] & mask])
         link["keep_alives_answered"] += 1
         if slot != DROPPED:
-            count = append(outcomes, count, slot, KEEP_ALIVE, code, 0, 0, 0)
+            count = append(outcomes, count, slot, LEASE_KEEP_ALIVE, code, 0, 0, 0)
     if link["keep_alives_answered"] == link["keep_alives_sent"]:
         link["keep_alive_code"] = 0
     return count
@@ -143,12 +148,14 @@ def read_answer(shared: Shared, buf: Buffer, at: int, end: int, call: Call) -> N
 @kernel
 def read_details(fields: Numbers, buf: Buffer, at: int, end: int, call: Call, kind: int) -> int:
     """What the answer ``buf[at:end]`` says beside its header. Returns a negative code when it is damaged."""
-    if kind == DELETE:
+    if kind == DELETE and call["step"] == 0:
         call["count"] = fields[2]
-    elif kind == TXN or (kind == CAS and call["step"] != 0):
+    elif kind == TXN or kind == DELETE or (kind == CAS and call["step"] != 0):
         call["count"] = fields[COUNTS + 3]
         if fields[2] == 0:
             call["code"] = COMPARE_FAILED
+            if call["count"] > 0:
+                return read_failure_branch(fields, buf, call)
     elif kind == LEASE_GRANT:
         call["lease_id"] = fields[2]
         if fields[ENDS + 4] > fields[STARTS + 4]:
@@ -163,6 +170,21 @@ def read_details(fields: Numbers, buf: Buffer, at: int, end: int, call: Call, ki
         call["count"] = 0
         call["revision"] = 0
     return 0
+
+
+@kernel
+def read_failure_branch(fields: Numbers, buf: Buffer, call: Call) -> int:
+    """Take the mod revision (0: no such key) that the failed transaction in ``fields`` read. Negative: damaged."""
+    call["count"] = 0
+    call["revision"] = 0
+    result = read_message(buf, fields[STARTS + 3], fields[ENDS + 3], 0, OPERATION_BYTES, fields)
+    if result < 0 or fields[COUNTS + OP_RANGE] == 0:
+        return result
+    at, end = fields[STARTS + OP_RANGE], fields[ENDS + OP_RANGE]
+    result = read_message(buf, at, end, etcd_responses.ANY_NUMBERS, etcd_responses.ANY_BYTES, fields)
+    if result < 0 or fields[COUNTS + 2] == 0:
+        return result
+    return read_found(buf, fields[STARTS + 2], fields[ENDS + 2], call)
 
 
 @kernel
@@ -201,7 +223,7 @@ def add_up(buf: Buffer, at: int, end: int, call: Call) -> int:
 @kernel
 def is_single_read(kind: int, step: int) -> bool:
     """Whether the request just answered read one key."""
-    return kind == 2 or kind == 3 or (step == 0 and (kind == CAS or kind == READ_MODIFY_WRITE))
+    return kind == GET or kind == GET_SERIALIZABLE or (step == 0 and (kind == CAS or kind == READ_MODIFY_WRITE))
 
 
 @kernel
@@ -222,7 +244,7 @@ def read_keep_alive(
         code = LEASE_EXPIRED
     if slot == DROPPED:
         return count
-    count = append(outcomes, count, slot, KEEP_ALIVE, code, 0, 1, 0)
+    count = append(outcomes, count, slot, LEASE_KEEP_ALIVE, code, 0, 1, 0)
     outcomes[count - 1]["lease_id"] = fields[2]
     return count
 
@@ -299,7 +321,7 @@ def on_message(
     kind = int(call["kind"])
     if kind == WATCH:
         return read_watch(link, shared, place, buf, at, end, outcomes, count)
-    if kind == KEEP_ALIVE:
+    if kind == LEASE_KEEP_ALIVE:
         return read_keep_alive(link, shared, buf, at, end, outcomes, count)
     read_answer(shared, buf, at, end, call)
     return count
@@ -364,7 +386,7 @@ def on_end(
     call = link["calls"][place]
     if status == OK:
         status = int(call["code"])
-        if call["answered"] == 0 and call["kind"] != KEEP_ALIVE and call["kind"] != WATCH:
+        if call["answered"] == 0 and call["kind"] != LEASE_KEEP_ALIVE and call["kind"] != WATCH:
             status = PROTOCOL_ERROR
     if event["closed"] == 0:
         return give_up(link, shared, arena, tx, place, outcomes, count, status)

@@ -4,7 +4,21 @@ from kvbench.client.etcd_records import RESERVE_BYTES, Link, Shared
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Table
 from kvbench.ops.errors import ErrorCode
-from kvbench.ops.kinds import Kind
+from kvbench.ops.kinds import (
+    CAS,
+    DELETE,
+    GET,
+    GET_SERIALIZABLE,
+    INSERT,
+    LEASE_GRANT,
+    LEASE_KEEP_ALIVE,
+    LEASE_REVOKE,
+    PUT,
+    RANGE,
+    READ_MODIFY_WRITE,
+    TXN,
+    WATCH,
+)
 from kvbench.ops.request_records import Operation
 from kvbench.rt.buffer import copy
 from kvbench.wire import etcd_methods, etcd_requests, grpc, grpc_pool, http2_frames
@@ -19,20 +33,27 @@ from kvbench.wire.http2_records import (
 )
 from kvbench.wire.protobuf import message_field_bytes, write_length
 
-PUT, GET, GET_SERIALIZABLE, RANGE, DELETE = (
-    int(Kind.PUT),
-    int(Kind.GET),
-    int(Kind.GET_SERIALIZABLE),
-    int(Kind.RANGE),
-    int(Kind.DELETE),
-)
-CAS, TXN, WATCH = int(Kind.CAS), int(Kind.TXN), int(Kind.WATCH)
-LEASE_GRANT, KEEP_ALIVE, LEASE_REVOKE = int(Kind.LEASE_GRANT), int(Kind.LEASE_KEEP_ALIVE), int(Kind.LEASE_REVOKE)
-INSERT, READ_MODIFY_WRITE = int(Kind.INSERT), int(Kind.READ_MODIFY_WRITE)
 REQUEST_TOO_LARGE, UNIMPLEMENTED = int(ErrorCode.REQUEST_TOO_LARGE), int(ErrorCode.UNIMPLEMENTED)
 
 FRAMES_BYTES = 2 * FRAME_HEADER_BYTES + grpc.PREFIX_BYTES + etcd_methods.HEADERS_BYTES_MAX
 """What a request may need in tx beside its message."""
+
+
+@kernel
+def reads_on_failure(operation: Operation) -> bool:
+    """Whether a CAS or DELETE is sent as kube-apiserver sends it: a transaction whose failure branch reads the key.
+
+    kine accepts conditional updates and deletes in no other form.
+    """
+    return operation["limit"] == 1 and operation["expected"] > 0
+
+
+@kernel
+def step_of(operation: Operation) -> int:
+    """The step that the operation's call is tracked under. A conditional DELETE is step 1, like the write of a CAS."""
+    if operation["kind"] == DELETE:
+        return 1 if reads_on_failure(operation) else 0
+    return int(operation["step"])
 
 
 @kernel
@@ -47,7 +68,7 @@ def method_of(kind: int, step: int) -> int:
     if kind == READ_MODIFY_WRITE:
         return etcd_methods.RANGE if step == 0 else etcd_methods.PUT
     if kind == DELETE:
-        return etcd_methods.DELETE_RANGE
+        return etcd_methods.DELETE_RANGE if step == 0 else etcd_methods.TXN
     if kind == TXN:
         return etcd_methods.TXN
     if kind == WATCH:
@@ -56,7 +77,7 @@ def method_of(kind: int, step: int) -> int:
         return etcd_methods.LEASE_GRANT
     if kind == LEASE_REVOKE:
         return etcd_methods.LEASE_REVOKE
-    if kind == KEEP_ALIVE:
+    if kind == LEASE_KEEP_ALIVE:
         return etcd_methods.LEASE_KEEP_ALIVE
     return -1
 
@@ -77,10 +98,8 @@ def message_bytes(operations: Table[Operation], count: int, method: int) -> int:
     if method == etcd_methods.DELETE_RANGE:
         return etcd_requests.delete_bytes(key, 0)
     if method == etcd_methods.TXN:
-        if operation["kind"] == CAS:
-            put = etcd_requests.put_bytes(key, value, 0)
-            compare = etcd_requests.compare_bytes(etcd_requests.MOD, 0, key, int(operation["expected"]))
-            return message_field_bytes(compare) + etcd_requests.operation_bytes(put)
+        if operation["kind"] != TXN:
+            return conditional_bytes(operation)
         size = 0
         for i in range(1, count):
             put = etcd_requests.put_bytes(int(operations[i]["key_bytes"]), int(operations[i]["value_bytes"]), 0)
@@ -112,8 +131,8 @@ def write_message(operations: Table[Operation], count: int, method: int, payload
     if method == etcd_methods.DELETE_RANGE:
         return etcd_requests.write_delete(buf, at, payload, key_at, key, 0, 0)
     if method == etcd_methods.TXN:
-        if operation["kind"] == CAS:
-            return write_compare_and_put(operation, payload, buf, at)
+        if operation["kind"] != TXN:
+            return write_conditional(operation, payload, buf, at)
         for i in range(1, count):
             at = write_branch_put(operations[i], payload, buf, at)
         return at
@@ -135,12 +154,35 @@ def write_branch_put(operation: Operation, payload: Buffer, buf: Buffer, at: int
 
 
 @kernel
-def write_compare_and_put(operation: Operation, payload: Buffer, buf: Buffer, at: int) -> int:
-    """The transaction of a compare-and-swap: put if the key's mod revision is as expected (0: there is no key)."""
+def conditional_bytes(operation: Operation) -> int:
+    """Length of what ``write_conditional`` writes."""
+    key = int(operation["key_bytes"])
+    size = message_field_bytes(etcd_requests.compare_bytes(etcd_requests.MOD, 0, key, int(operation["expected"])))
+    if reads_on_failure(operation):
+        size += etcd_requests.operation_bytes(etcd_requests.range_bytes(key, 0, 0, 0, 0))
+    if operation["kind"] == DELETE:
+        return size + etcd_requests.operation_bytes(etcd_requests.delete_bytes(key, 0))
+    return size + etcd_requests.operation_bytes(etcd_requests.put_bytes(key, int(operation["value_bytes"]), 0))
+
+
+@kernel
+def write_conditional(operation: Operation, payload: Buffer, buf: Buffer, at: int) -> int:
+    """A transaction that puts or deletes if the key's mod revision is as expected (0: there is no key)."""
     mod, key, expected = etcd_requests.MOD, int(operation["key_bytes"]), int(operation["expected"])
     at = write_length(buf, at, 1, etcd_requests.compare_bytes(mod, 0, key, expected))
-    at = etcd_requests.write_compare(buf, at, mod, 0, payload, int(operation["key_at"]), key, expected, 0)
-    return write_branch_put(operation, payload, buf, at)
+    key_at = int(operation["key_at"])
+    at = etcd_requests.write_compare(buf, at, mod, 0, payload, key_at, key, expected, 0)
+    if operation["kind"] == DELETE:
+        size = etcd_requests.delete_bytes(key, 0)
+        at = etcd_requests.write_operation(buf, at, etcd_requests.SUCCESS, etcd_requests.OP_DELETE_RANGE, size)
+        at = etcd_requests.write_delete(buf, at, payload, key_at, key, 0, 0)
+    else:
+        at = write_branch_put(operation, payload, buf, at)
+    if reads_on_failure(operation):
+        size = etcd_requests.range_bytes(key, 0, 0, 0, 0)
+        at = etcd_requests.write_operation(buf, at, etcd_requests.FAILURE, etcd_requests.OP_RANGE, size)
+        at = etcd_requests.write_range(buf, at, payload, key_at, key, 0, 0, 0, 0, 0)
+    return at
 
 
 @kernel
@@ -259,7 +301,7 @@ def write_keep_alive(link: Link, shared: Shared, tx: Buffer, at: int, slot: int,
     """
     place = int(link["keep_alive_place"])
     if place < 0:
-        place, at = start_call(link, shared, tx, at, -1, KEEP_ALIVE, 0, etcd_methods.LEASE_KEEP_ALIVE)
+        place, at = start_call(link, shared, tx, at, -1, LEASE_KEEP_ALIVE, 0, etcd_methods.LEASE_KEEP_ALIVE)
         if place < 0:
             return at
         link["keep_alive_place"] = place

@@ -85,6 +85,10 @@ class Net(NamedTuple):
     """uint8[MESSAGE_BYTES]: what recvmsg is called with"""
     timer: Numbers
     """int64[2]: descriptor of the timer (-1: none), and the CLOCK_MONOTONIC time in ns that it was set to last"""
+    reconnect_ns: int
+    """Delay before the first attempt to reconnect."""
+    address_step: int
+    """How many addresses further a failed connection tries next; 0: it stays with its member."""
 
 
 def event_layout(machine: str) -> tuple[int, int]:

@@ -41,3 +41,19 @@ class Kind(IntEnum):
 
 KIND_NAMES: dict[int, str] = {int(kind): kind.name.lower() for kind in Kind}
 KINDS_BY_NAME: dict[str, Kind] = {kind.name.lower(): kind for kind in Kind}
+
+# The kinds as plain integers, for kernels.
+PUT = int(Kind.PUT)
+GET = int(Kind.GET)
+GET_SERIALIZABLE = int(Kind.GET_SERIALIZABLE)
+RANGE = int(Kind.RANGE)
+DELETE = int(Kind.DELETE)
+CAS = int(Kind.CAS)
+TXN = int(Kind.TXN)
+WATCH = int(Kind.WATCH)
+LEASE_GRANT = int(Kind.LEASE_GRANT)
+LEASE_KEEP_ALIVE = int(Kind.LEASE_KEEP_ALIVE)
+LEASE_REVOKE = int(Kind.LEASE_REVOKE)
+INSERT = int(Kind.INSERT)
+READ_MODIFY_WRITE = int(Kind.READ_MODIFY_WRITE)
+MAKE_PARENT = int(Kind.MAKE_PARENT)

@@ -25,7 +25,7 @@ class Operation(TypedDict):
     end_bytes: Int32
     value_at: Int32  # the value's place in the payload
     value_bytes: Int32
-    limit: Int32  # RANGE: most keys to return
+    limit: Int32  # RANGE: most keys to return; CAS, DELETE on etcd: 1 reads the key if it is not at ``expected``
     ttl_s: Int32  # LEASE_GRANT: time to live
 
 

@@ -10,7 +10,7 @@ from typing import TypedDict
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.jit.records import Int16, Int32, Int64, Table, dtype_of
+from kvbench.jit.records import Int16, Int32, Int64, dtype_of
 
 WAIT, SERVICE, RESPONSE, ERROR = 0, 1, 2, 3
 """Which time a histogram is of. ERROR is the response time of operations that failed."""
@@ -76,7 +76,7 @@ class PhaseResult:
     """int64[seconds, operations]: successes, by the second their answer came in."""
     errors: npt.NDArray[np.int64]
     """int64[seconds, operations, ERROR_CODES]: failures, by second of failing and ops.errors.ErrorCode."""
-    histograms: Table[HistogramCount]
+    histograms: npt.NDArray[np.void]
     """HISTOGRAM_COUNT[...], sorted by (second, operation, time, bucket)."""
     threads: list[ThreadUse] = field(default_factory=list)
     in_flight_cap: int = 0

@@ -20,6 +20,9 @@ from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 
+RaftMessage = Any
+"""store.raft's Message record, which this lower layer may not import."""
+
 
 class PeerError(IntEnum):
     """Why bytes are not a frame, or a frame not one for this member."""
@@ -219,7 +222,7 @@ def proves(buf: Buffer, at: int, proof: int, proof_end: int) -> bool:
 
 
 @kernel
-def put_message(buf: Buffer, at: int, message: Any) -> int:
+def put_message(buf: Buffer, at: int, message: RaftMessage) -> int:
     """Write the numbers of a ``raft`` MESSAGE into the frame at ``at``. Returns where its entries' bytes begin.
 
     The entries follow (``put_entry``), and ``seal``.
@@ -255,7 +258,7 @@ def put_entry(buf: Buffer, to: int, source: Buffer, start: int, size: int) -> in
 
 
 @kernel
-def read_message(buf: Buffer, at: int, end: int, message: Any) -> int:
+def read_message(buf: Buffer, at: int, end: int, message: RaftMessage) -> int:
     """Read the MESSAGE frame ``buf[at:end]`` that ``open_frame`` took. Returns where its entries begin, or ENTRIES.
 
     Entries first .. last (none when there are no runs) then are there, each a u32 length and as many bytes.
@@ -288,7 +291,7 @@ def read_message(buf: Buffer, at: int, end: int, message: Any) -> int:
 
 
 @kernel
-def entries_fit(buf: Buffer, at: int, end: int, message: Any) -> bool:
+def entries_fit(buf: Buffer, at: int, end: int, message: RaftMessage) -> bool:
     """Whether ``buf[at:end]`` is exactly the entries first .. last of ``message``, and its runs cover them in order."""
     first, last, runs = int(message["first"]), int(message["last"]), int(message["run_count"])
     if runs == 0:

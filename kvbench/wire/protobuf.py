@@ -6,7 +6,6 @@ callers know the size first. Readers never look at or beyond ``end`` and answer 
 """
 
 from enum import IntEnum
-from typing import Any
 
 import numpy as np
 
@@ -171,7 +170,7 @@ STARTS, ENDS, COUNTS = FIELDS, 2 * FIELDS, 3 * FIELDS
 """Where in the result the beginnings and ends of BYTES fields and the numbers of occurrences are."""
 
 
-def new_fields() -> Any:
+def new_fields() -> Numbers:
     """int64[4 * FIELDS] for ``read_message``."""
     return np.zeros(4 * FIELDS, np.int64)
 

@@ -6,8 +6,6 @@ that takes an xid writes a whole frame; the others write records.
 
 from typing import TypedDict
 
-import numpy as np
-
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Int32, Int64, Numbers, dtype_of
 from kvbench.rt.buffer import load_be64, store_be32, store_be64
@@ -119,7 +117,7 @@ def decode_connect_response(buffer: Buffer, at: int, end: int, into: Reply) -> i
     rest = at + 24 + max(size, 0)
     into["read_only"] = 0
     if rest < end:
-        into["read_only"] = np.int32(buffer[rest])
+        into["read_only"] = int(buffer[rest])
         rest += 1
     return rest - at if rest == end else TRAILING_BYTES
 

@@ -6,8 +6,6 @@ its length included, unless it says "record"; a key becomes the path "/" + key.
 
 from typing import TypedDict
 
-import numpy as np
-
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Int32, Int64, dtype_of
 from kvbench.rt.buffer import load_be64, store_be32, store_be64
@@ -119,7 +117,7 @@ def write_connect(
 
 
 @kernel
-def decode_connect(buffer: Buffer, at: int, end: int, into: Request) -> int:
+def decode_connect(buffer: Buffer, at: int, end: int, into: ConnectRequest) -> int:
     """ConnectRequest in the frame at ``at`` that ends at ``end``, into a CONNECT_REQUEST. Returns bytes consumed.
 
     Clients before 3.4 leave the last field, readOnly, out.
@@ -140,7 +138,7 @@ def decode_connect(buffer: Buffer, at: int, end: int, into: Request) -> int:
     rest = at + 32 + max(size, 0)
     into["read_only"] = 0
     if rest < end:
-        into["read_only"] = np.int32(buffer[rest])
+        into["read_only"] = int(buffer[rest])
         rest += 1
     return rest - at if rest == end else TRAILING_BYTES
 
@@ -400,7 +398,7 @@ def decode_record(buffer: Buffer, at: int, end: int, into: Request) -> int:
     if kind == GET_DATA or kind == EXISTS or kind == GET_CHILDREN or kind == GET_CHILDREN_2:
         if position >= end:
             return TRUNCATED
-        into["watch"] = np.int32(buffer[position])
+        into["watch"] = int(buffer[position])
         return position + 1 - at
     return UNKNOWN_TYPE
 
