@@ -75,5 +75,11 @@ def split_branches(history: History, restores: Sequence[Restore]) -> list[Mask]:
     return branches
 
 
+def count_deleted(history: History, restores: Sequence[Restore]) -> int:
+    """How many keys ``delete-all`` steps deleted that no restore brought back."""
+    deletes = history[history["client"] == OPERATOR]
+    return len(np.unique(deletes["key"][split_branches(deletes, restores)[-1]]))
+
+
 def _branch_at(time_ns: int, restores: Sequence[Restore]) -> int:
     return sum(restore.restored_ns < time_ns for restore in restores)

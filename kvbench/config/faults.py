@@ -47,6 +47,7 @@ _COMMON: KeyTable = {
         TEXT, "`leader`, `follower`, `member 2`, `majority`, `all`, or `random` (by the seed). The leader is looked up"
         " when the fault begins. Actions on the whole cluster default to `all`.", "leader",
     ),
+    "optional": Key(_TYPES[bool], "Leave it out, with a warning, on a target that cannot do it.", False),
     "phase": Key(TEXT, "Which phase it is in.", None, default_said="the last measured one", example="measure"),
 }  # fmt: skip
 FAULT: KeyTable = {**_COMMON, **_action_keys()}
@@ -111,6 +112,7 @@ def _fault(table: Table, phases: Sequence[Phase]) -> Fault:
         member=member,
         for_s=table.number("for_s"),
         every_s=table.number("every_s"),
+        optional=table.flag("optional"),
     )
     if phase.arrival == "closed":
         table.document.notes.append(

@@ -1,9 +1,13 @@
 """All actions, by the name that ``what =`` gives them."""
 
 from kvbench.faults.action import Action
+from kvbench.faults.actions.backup import Backup, DeleteAll, Restore
+from kvbench.faults.actions.compact import Compact, Defragment
 from kvbench.faults.actions.hand_over import HandOver
 from kvbench.faults.actions.kill import Kill, Stop
+from kvbench.faults.actions.membership import AddMember, RemoveMember
 from kvbench.faults.actions.pause import Pause, Slow
+from kvbench.faults.actions.upgrade import Downgrade, Upgrade
 
 _ACTIONS: tuple[type[Action], ...] = (
     Kill,
@@ -11,5 +15,14 @@ _ACTIONS: tuple[type[Action], ...] = (
     Pause,
     Slow,
     HandOver,
+    Upgrade,
+    Downgrade,
+    Backup,
+    DeleteAll,
+    Restore,
+    Compact,
+    Defragment,
+    AddMember,
+    RemoveMember,
 )
 ACTIONS = {action.name: action for action in _ACTIONS}

@@ -27,6 +27,8 @@ class Fault:
     """Undone after this time; 0: when the phase ends."""
     every_s: float = 0.0
     """The period at which it repeats; 0: once."""
+    optional: bool = False
+    """Whether a target that cannot do it runs without it."""
 
     def times(self, phase_s: float) -> Iterator["Fault"]:
         """Each occurrence in a phase of this length. The last one is undone before the end."""

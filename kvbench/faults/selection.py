@@ -19,7 +19,7 @@ def select_members(
     """Positions of the members that ``whom`` means now, if any. A role is looked for among the ``free`` ones."""
     everyone = range(len(cluster.members))
     if fault.whom == MEMBER:
-        return [fault.member - 1] if fault.member - 1 in everyone else []
+        return [member for member in everyone if cluster.members[member].name == f"m{fault.member}"]
     if fault.whom == ALL:
         return list(everyone)
     if fault.whom == MAJORITY:

@@ -17,6 +17,7 @@ from kvbench.load.shares import watch_connections
 from kvbench.measure import machine
 from kvbench.ops.kinds import Kind
 from kvbench.run.engines import CONTROL
+from kvbench.run.rehearsal import check_snapshot
 from kvbench.run.request import ExitCode, RunFailure, RunRequest, Target
 from kvbench.targets.cache import Progress, silent
 from kvbench.targets.existing import ExistingCluster
@@ -66,6 +67,7 @@ def hide_password(text: str) -> str:
 def check_all(request: RunRequest, progress: Progress = silent) -> list[str]:
     """Refuse what cannot work: ConfigError, TargetError or RunFailure. Returns warnings. Builds servers, if asked."""
     check_runnable(request, progress)
+    check_snapshot(request)
     check_folder(request.out)
     return check_disk(request) + check_memory(request)
 

@@ -54,6 +54,8 @@ class RunRequest:
     keep_data: bool = False
     command: tuple[str, ...] = ()
     """The command line, for the manifest."""
+    data: Path | None = None
+    """A snapshot that every cluster starts from."""
 
 
 @dataclass

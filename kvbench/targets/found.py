@@ -116,7 +116,7 @@ def _ask_version(kind: str, path: Path) -> str:
         return ""
     asked = {
         "etcd": _etcd_version, "kubernetes": _kubernetes_version, "etcdctl": _tool_version, "etcdutl": _tool_version,
-        "etcd-benchmark": _benchmark_version,
+        "etcd-benchmark": _benchmark_version, "raft": _kvbench_version,
     }  # fmt: skip
     return asked[kind](path)
 
@@ -134,6 +134,11 @@ def kube_version(path: Path) -> str:
 
 def _etcd_version(path: Path) -> str:
     found = re.search(r"^etcd Version: (\S+)", ask([str(path), "--version"]), re.MULTILINE)
+    return found.group(1) if found else ""
+
+
+def _kvbench_version(path: Path) -> str:
+    found = re.search(r"^kvbench,? (?:version )?([^\s,]+)", ask([str(path), "--version"]), re.MULTILINE)
     return found.group(1) if found else ""
 
 

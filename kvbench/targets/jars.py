@@ -73,6 +73,7 @@ def without_colons(paths: Iterable[Path], links: Path) -> list[str]:
         if ":" in str(path):
             links.mkdir(exist_ok=True)
             link = links / f"{number:02d}.jar"
+            link.unlink(missing_ok=True)
             link.symlink_to(path.resolve())
             # From the server's working folder: the way to it may have a colon too.
             named.append(f"{links.name}/{link.name}")

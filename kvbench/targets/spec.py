@@ -110,7 +110,7 @@ _OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
     "fsync": (_LOCAL, SERVERS),
     "cpus": (_LOCAL, SERVERS),
     "port": (_LOCAL, STORES),
-    "binary": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
+    "binary": (_LOCAL, (*STORES, KUBERNETES)),
     "command": (_LOCAL, EXTERNAL_STORES),
     "build": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
     "commit": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
@@ -140,7 +140,7 @@ _WHY_NOT = {
     ("cert", "zookeeper"): "kvbench speaks to ZooKeeper without TLS only",
     ("key", "zookeeper"): "kvbench speaks to ZooKeeper without TLS only",
     **dict.fromkeys(
-        (("binary", "raft"), ("command", "raft"), ("build", "raft"), ("commit", "raft")),
+        (("command", "raft"), ("build", "raft"), ("commit", "raft")),
         "it is the store of the kvbench that runs",
     ),
 }
