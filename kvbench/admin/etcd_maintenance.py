@@ -45,7 +45,7 @@ class EtcdMaintenance(EtcdAdmin):
                     raise
 
     def catch_up(self) -> int:
-        """Make a linearizable read, after which the member has applied all acknowledged writes. Returns its revision."""
+        """Make a linearizable read, so that the member has all acknowledged writes. Returns its revision."""
         return int(self._call(methods.RANGE, messages.RangeRequest(key=ALL_KEYS), "reading").header.revision)
 
     def snapshot(self, timeout_s: float) -> Iterator[bytes]:

@@ -1,6 +1,7 @@
 """Maintenance of etcd, including the extra steps that some version changes need."""
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,24 +25,23 @@ class EtcdOperator(EtcdApiOperator, Resizable):
         flags = [flag for flag in self.cluster.members[place].command if flag.startswith(IDENTITY_FLAGS)]
         self.run_restore_tool(path, [*flags, *(["--skip-hash-check"] if is_copied_database(path) else [])], bumps)
 
-    def change_version(self, server: FoundServer) -> None:
+    def change_version(self, server: FoundServer, past_versions: Sequence[str]) -> None:
         old, new = minor_version(self.cluster.version), minor_version(server.version)
         self._wait_for_cluster_version(old)
         if new < old:
             self._enable_downgrade(new)
+        elif new > old and any(minor_version(version) < old for version in past_versions):
+            self._snapshot_old_entries()
         self.cluster.use_server(server)
-        if old < new == (3, 5):
-            self._leave_v2_log_behind()
         self.rolling_restart()
         self._wait_for_cluster_version(new)
 
-    def _leave_v2_log_behind(self) -> None:
-        """Roll out 3.5 with frequent snapshots until every member has one that is newer than 3.4's last log entry.
+    def _snapshot_old_entries(self) -> None:
+        """Restart with frequent snapshots, until no member would replay a log entry of the previous minor version.
 
-        The health check of 3.4 writes v2 requests to the log, and 3.6 panics when it has to replay one.
+        3.6 panics on the v2 requests that 3.4's health check logs, and 3.7 on those that 3.5 logs when it starts.
         """
         self.rolling_restart([f"--snapshot-count={EAGER_SNAPSHOT_ENTRIES}"])
-        self._wait_for_cluster_version((3, 5))
         with self.client(*self.addresses) as client:
             _, last_old_index = client.raft_position()
 

@@ -31,4 +31,6 @@ class Journal:
     """The latest one."""
     restores: list[tuple[Backup, int]] = field(default_factory=list)
     """Each restored backup, with a moment between the end of the old members and the start of the new ones."""
+    past_versions: list[str] = field(default_factory=list)
+    """What the cluster ran before its current version."""
     deletions: list[Deletion] = field(default_factory=list)

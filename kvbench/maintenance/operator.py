@@ -76,7 +76,7 @@ class Operator(ABC):
         self.wait_until_healthy()
         return down_ns
 
-    def change_version(self, server: FoundServer) -> None:
+    def change_version(self, server: FoundServer, past_versions: Sequence[str]) -> None:
         """Move the cluster to another version, one step of ``version_paths.plan_path``."""
         self.cluster.use_server(server)
         self.rolling_restart()

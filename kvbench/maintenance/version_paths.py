@@ -70,7 +70,7 @@ def _default_path(start: FoundServer, to: str) -> list[str]:
     newest = max((server.version for server in (start, *_installed(start.kind))), key=version_key)
     if newest == start.version:
         older = next((each for each in INSTALLABLE[start.kind] if minor_version(each) < (major, minor)), "")
-        remedy = f"start from an older one: {install_remedy(start.kind, older)}" if older else install_remedy(start.kind)
+        remedy = ("start from an older one: " if older else "") + install_remedy(start.kind, older)
         raise TargetError(f"this machine has no {start.kind} newer than {start.version}", remedy)
     path = _minors_between(start.version, newest) or [newest]
     return path[:1] if to == NEXT else path

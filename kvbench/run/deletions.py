@@ -29,6 +29,7 @@ def deletion_rows(deletions: Sequence[Deletion], plan: Plan, keys: npt.NDArray[n
         own = [number for key in deletion.keys if (number := numbers.get(key.lstrip(b"/"))) is not None]
         rows = np.zeros(len(own), HISTORY)
         rows["key"], rows["act"], rows["client"], rows["session"] = own, DELETE, OPERATOR, SESSION
-        rows["invoked"], rows["returned"], rows["revision"] = deletion.invoked_ns, deletion.returned_ns, deletion.revision
+        rows["invoked"], rows["returned"] = deletion.invoked_ns, deletion.returned_ns
+        rows["revision"] = deletion.revision
         parts.append(rows)
     return parts

@@ -7,6 +7,7 @@ from typing import ClassVar
 from kvbench.faults.action import Action, OptionError, option
 from kvbench.faults.actions.maintenance import Maintenance
 from kvbench.faults.injection import Injection
+from kvbench.maintenance.journal import Journal
 from kvbench.maintenance.operator import Operator
 from kvbench.maintenance.version_paths import NEWEST, NEXT, PREVIOUS, parse_versions, plan_path
 from kvbench.targets.found import FoundServer
@@ -54,8 +55,10 @@ class Upgrade(Maintenance):
 
     def perform(self, operator: Operator, injection: Injection) -> str:
         versions = injection.details["versions"] = [operator.cluster.version]
+        past_versions = injection.testbed.state(Journal).past_versions
         for server in self.path(operator.cluster.server):
-            operator.change_version(server)
+            operator.change_version(server, past_versions)
+            past_versions.append(versions[-1])
             versions.append(server.version)
         return f"went from {' to '.join(versions)}"
 
