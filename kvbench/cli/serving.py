@@ -94,6 +94,7 @@ class ServeOptions:
     message_bytes: str
     heartbeat_interval: int = 100
     election_timeout: int = 1000
+    dial_peers: str = ""
 
     def settings(self) -> MemberSettings:
         """Of the first member of a local cluster, or of the one that is meant. Raises ConfigError."""
@@ -107,7 +108,10 @@ class ServeOptions:
                 f" {ELECTION_HEARTBEATS_MIN * self.heartbeat_interval} ms"
             )
         addresses = plan_addresses(host, port, self.members, self.member, self.peers)
-        for name, _ in addresses:
+        dial_addresses = [parse_address(one.strip()) for one in self.dial_peers.split(",") if self.dial_peers]
+        if dial_addresses and (not self.peers or len(dial_addresses) != len(addresses)):
+            raise ConfigError("--dial-peers needs one address for each address in --peers, in the same order")
+        for name, _ in addresses + dial_addresses:
             if not self.insecure and not is_loopback(name):
                 raise ConfigError(
                     f"{name} can be reached from other machines, and this store has neither TLS nor users: give"
@@ -117,6 +121,7 @@ class ServeOptions:
             str(self.data_dir.absolute()),
             tuple(addresses),
             position=max(self.member - 1, 0),
+            dial_addresses=tuple(dial_addresses),
             token=self.token,
             snapshots=parse_snapshots(self.snapshots),
             fsync=self.fsync == "on",

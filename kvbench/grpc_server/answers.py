@@ -4,8 +4,6 @@ A response is written in two steps, so that nothing is copied twice: ``open_resp
 message goes, ``close_response`` puts headers, prefix and trailers around it. Nothing else may be written in between.
 """
 
-from typing import Any
-
 import numpy as np
 
 from kvbench.grpc_server import idle, sockets
@@ -17,6 +15,8 @@ from kvbench.grpc_server.grpc_records import (
     STATUSES,
     TX_RESPONSES_MAX,
     UNSENT,
+    Call,
+    Connections,
 )
 from kvbench.jit import kernel
 from kvbench.ops import store_errors as statuses
@@ -51,13 +51,13 @@ _STATUS_BYTES, _MESSAGE_BYTES = len(_GRPC_STATUS), len(_GRPC_MESSAGE)
 
 
 @kernel
-def handle_of(connections: Any, number: int) -> int:
+def handle_of(connections: Connections, number: int) -> int:
     """What to call a live call by: its number may mean another one later, its handle never does."""
     return int(connections.calls[number]["generation"]) << CALL_BITS | number
 
 
 @kernel
-def call_of(connections: Any, handle: int) -> int:
+def call_of(connections: Connections, handle: int) -> int:
     """The number of a call, or -1 when it is over."""
     number = handle & (1 << CALL_BITS) - 1
     if number >= connections.state[0]["call_used"]:
@@ -67,7 +67,7 @@ def call_of(connections: Any, handle: int) -> int:
 
 
 @kernel
-def new_call(connections: Any, position: int, stream: int, method: int) -> int:
+def new_call(connections: Connections, position: int, stream: int, method: int) -> int:
     """A call begins. Returns its number, or -1 when there are too many."""
     state = connections.state[0]
     number = int(state["call_free"])
@@ -103,7 +103,7 @@ def new_call(connections: Any, position: int, stream: int, method: int) -> int:
 
 
 @kernel
-def count_call(connections: Any, call: Any, status: int) -> None:
+def count_call(connections: Connections, call: Call, status: int) -> None:
     """Note how a call ended, and after how long."""
     method = int(call["method"])
     lasted = int(connections.state[0]["now_ns"]) - int(call["begun_ns"])
@@ -116,7 +116,7 @@ def count_call(connections: Any, call: Any, status: int) -> None:
 
 
 @kernel
-def keep_request(connections: Any, number: int, at: int, size: int) -> None:
+def keep_request(connections: Connections, number: int, at: int, size: int) -> None:
     """Keep a copy of a call's request of ``size`` bytes, where there is room for it: it may have to be offered again.
 
     It does not count as held by the connection: the store bounds how much of this there is.
@@ -129,7 +129,7 @@ def keep_request(connections: Any, number: int, at: int, size: int) -> None:
 
 
 @kernel
-def free_call(connections: Any, number: int, status: int) -> None:
+def free_call(connections: Connections, number: int, status: int) -> None:
     """A call ended with ``status``: give back what it holds. Its stream is the caller's to end."""
     call, state = connections.calls[number], connections.state[0]
     link = connections.links[int(call["link"])]
@@ -153,7 +153,7 @@ def free_call(connections: Any, number: int, status: int) -> None:
 
 
 @kernel
-def drop_body(connections: Any, number: int) -> None:
+def drop_body(connections: Connections, number: int) -> None:
     """Give back the buffer of a call's message under way, if there is one."""
     call = connections.calls[number]
     if call["at"] >= 0:
@@ -162,7 +162,7 @@ def drop_body(connections: Any, number: int) -> None:
 
 
 @kernel
-def forget_owed(connections: Any, number: int) -> None:
+def forget_owed(connections: Connections, number: int) -> None:
     """Take a call out of its connection's list of those that are owed something, and give the buffer back."""
     call = connections.calls[number]
     link = connections.links[int(call["link"])]
@@ -184,7 +184,7 @@ def forget_owed(connections: Any, number: int) -> None:
 
 
 @kernel
-def end_stream(connections: Any, number: int, status: int) -> None:
+def end_stream(connections: Connections, number: int, status: int) -> None:
     """This end wrote END_STREAM: the call is over."""
     call = connections.calls[number]
     leave_stream(connections, int(call["link"]), int(call["stream"]))
@@ -192,7 +192,7 @@ def end_stream(connections: Any, number: int, status: int) -> None:
 
 
 @kernel
-def leave_stream(connections: Any, position: int, stream: int) -> None:
+def leave_stream(connections: Connections, position: int, stream: int) -> None:
     """This end wrote END_STREAM: a peer that has not ended its side is told that it need not."""
     h2 = connections.http2[position]
     place = http2_frames.find_place(h2, stream)
@@ -202,7 +202,7 @@ def leave_stream(connections: Any, position: int, stream: int) -> None:
 
 
 @kernel
-def reset_stream(connections: Any, position: int, place: int, reason: int) -> None:
+def reset_stream(connections: Connections, position: int, place: int, reason: int) -> None:
     """Give a live stream up and tell the peer."""
     link = connections.links[position]
     if sockets.room(connections, position, FRAME_HEADER_BYTES + 4):
@@ -215,7 +215,7 @@ def reset_stream(connections: Any, position: int, place: int, reason: int) -> No
 
 
 @kernel
-def cancel(connections: Any, number: int, reason: int) -> None:
+def cancel(connections: Connections, number: int, reason: int) -> None:
     """End a call by RST_STREAM."""
     call = connections.calls[number]
     position, stream = int(call["link"]), int(call["stream"])
@@ -224,7 +224,7 @@ def cancel(connections: Any, number: int, reason: int) -> None:
 
 
 @kernel
-def open_response(connections: Any, number: int, bytes_max: int) -> int:
+def open_response(connections: Connections, number: int, bytes_max: int) -> int:
     """Where in the arena a message of at most ``bytes_max`` bytes is to be written, or -1: no room for it.
 
     On a call that is owed a response already it goes behind that one.
@@ -233,7 +233,7 @@ def open_response(connections: Any, number: int, bytes_max: int) -> int:
 
 
 @kernel
-def open_behind(connections: Any, number: int, bytes_max: int, queued_bytes_max: int) -> int:
+def open_behind(connections: Connections, number: int, bytes_max: int, queued_bytes_max: int) -> int:
     """``open_response`` with a limit of its own for what may wait on the stream behind the response on its way."""
     call, state = connections.calls[number], connections.state[0]
     position, stream = int(call["link"]), int(call["stream"])
@@ -263,7 +263,7 @@ def open_behind(connections: Any, number: int, bytes_max: int, queued_bytes_max:
 
 
 @kernel
-def open_queued(connections: Any, number: int, size: int, queued_bytes_max: int) -> int:
+def open_queued(connections: Connections, number: int, size: int, queued_bytes_max: int) -> int:
     """``open_response`` behind what a call is owed already; ``size`` holds the prefix."""
     call, state = connections.calls[number], connections.state[0]
     link = connections.links[int(call["link"])]
@@ -292,14 +292,14 @@ def open_queued(connections: Any, number: int, size: int, queued_bytes_max: int)
 
 
 @kernel
-def is_scarce(connections: Any) -> bool:
+def is_scarce(connections: Connections) -> bool:
     """Whether the response being opened would wait in a pool of which half is in use: so that others find room yet."""
     state = connections.state[0]
     return state["open_way"] != DIRECT and bool(2 * state["pool"]["held"] > len(connections.arena) - POOL_AT)
 
 
 @kernel
-def abandon_response(connections: Any) -> None:
+def abandon_response(connections: Connections) -> None:
     """Nothing was written where ``open_response`` said."""
     state = connections.state[0]
     if state["open_way"] == POOLED:
@@ -307,7 +307,7 @@ def abandon_response(connections: Any) -> None:
 
 
 @kernel
-def close_response(connections: Any, number: int, size: int, last: bool) -> None:
+def close_response(connections: Connections, number: int, size: int, last: bool) -> None:
     """A message of ``size`` bytes lies where ``open_response`` said. ``last``: success follows, and the call ends."""
     call, state = connections.calls[number], connections.state[0]
     position, stream = int(call["link"]), int(call["stream"])
@@ -334,7 +334,7 @@ def close_response(connections: Any, number: int, size: int, last: bool) -> None
 
 
 @kernel
-def fit(connections: Any, size: int) -> None:
+def fit(connections: Connections, size: int) -> None:
     """Move a response of ``size`` bytes into the smallest buffer that holds it: it may wait there for long."""
     state, pool = connections.state[0], connections.state[0]["pool"]
     at, room = int(state["open_at"]), int(state["open_room"])
@@ -350,7 +350,7 @@ def fit(connections: Any, size: int) -> None:
 
 
 @kernel
-def owe(connections: Any, number: int, buffer: int, room: int, size: int, last: bool) -> None:
+def owe(connections: Connections, number: int, buffer: int, room: int, size: int, last: bool) -> None:
     """A response waits in the pool for the windows; ``room``: what its buffer was taken for."""
     call = connections.calls[number]
     link = connections.links[int(call["link"])]
@@ -370,7 +370,7 @@ def owe(connections: Any, number: int, buffer: int, room: int, size: int, last: 
 
 
 @kernel
-def write_headers(connections: Any, number: int) -> None:
+def write_headers(connections: Connections, number: int) -> None:
     """The response's headers, unless they are sent; there is room in tx."""
     call, state = connections.calls[number], connections.state[0]
     if call["greeted"] != 0:
@@ -385,7 +385,7 @@ def write_headers(connections: Any, number: int) -> None:
 
 
 @kernel
-def write_trailers(connections: Any, number: int) -> None:
+def write_trailers(connections: Connections, number: int) -> None:
     """Success: the call's last frame; there is room in tx."""
     call, state = connections.calls[number], connections.state[0]
     link = connections.links[int(call["link"])]
@@ -399,7 +399,7 @@ def write_trailers(connections: Any, number: int) -> None:
 
 
 @kernel
-def finish(connections: Any, number: int) -> None:
+def finish(connections: Connections, number: int) -> None:
     """End a call of many responses with success, once what it is owed is sent."""
     call = connections.calls[number]
     position = int(call["link"])
@@ -415,7 +415,7 @@ def finish(connections: Any, number: int) -> None:
 
 
 @kernel
-def fail(connections: Any, number: int, status: int, size: int) -> None:
+def fail(connections: Connections, number: int, status: int, size: int) -> None:
     """End a call with a status other than success and the first ``size`` bytes of the state's ``text``.
 
     They need no escapes (printable ASCII without ``%``). What the call is still owed is not sent.
@@ -426,14 +426,14 @@ def fail(connections: Any, number: int, status: int, size: int) -> None:
 
 
 @kernel
-def fail_store(connections: Any, number: int, code: int) -> None:
+def fail_store(connections: Connections, number: int, code: int) -> None:
     """End a call with a StoreError."""
     size = statuses.write_text(connections.state[0]["text"], 0, code)
     fail(connections, number, statuses.grpc_status(code), size)
 
 
 @kernel
-def refuse_stream(connections: Any, position: int, stream: int, greeted: int, status: int, size: int) -> None:
+def refuse_stream(connections: Connections, position: int, stream: int, greeted: int, status: int, size: int) -> None:
     """Write the HEADERS frame that ends a stream with a status and the first ``size`` bytes of the state's ``text``.
 
     These are trailers, behind headers unless those were sent.
@@ -466,7 +466,7 @@ def refuse_stream(connections: Any, position: int, stream: int, greeted: int, st
 
 
 @kernel
-def list_writable(connections: Any, number: int) -> None:
+def list_writable(connections: Connections, number: int) -> None:
     """Have ``take_writable`` name a call."""
     call = connections.calls[number]
     if call["listed"] == 0:
@@ -476,7 +476,7 @@ def list_writable(connections: Any, number: int) -> None:
 
 
 @kernel
-def take_writable(connections: Any) -> int:
+def take_writable(connections: Connections) -> int:
     """A call, of those with ``waits``, that is owed nothing any more, or -1. It may be over, or another one by now."""
     count = int(connections.writable[0])
     if count == 0:
@@ -488,7 +488,7 @@ def take_writable(connections: Any) -> int:
 
 
 @kernel
-def pay(connections: Any, position: int) -> bool:
+def pay(connections: Connections, position: int) -> bool:
     """Write what the calls of a connection are owed, as far as windows and tx allow. Returns whether anything was.
 
     One frame of each call in turn, so that a large response does not hold up a small one.
@@ -512,7 +512,7 @@ def pay(connections: Any, position: int) -> bool:
 
 
 @kernel
-def pay_frame(connections: Any, position: int, number: int, tx_left: int) -> bool:
+def pay_frame(connections: Connections, position: int, number: int, tx_left: int) -> bool:
     """Write one frame of what a call is owed, and what follows it when that was all. Returns whether that was done."""
     link, h2, call = connections.links[position], connections.http2[position], connections.calls[number]
     stream = int(call["stream"])

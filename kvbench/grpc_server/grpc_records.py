@@ -6,13 +6,14 @@ part of a frame, part of a request, a response that waits for the peer. An idle 
 """
 
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Annotated, NamedTuple, TypedDict
 
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.grpc_server.memory import reserve
+from kvbench.grpc_server.memory import reserve, reserve_table
 from kvbench.jit import bundle
+from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, dtype_of, new_table
 from kvbench.net.net_records import EVENT_BYTES
 from kvbench.wire import etcd_methods, grpc, grpc_pool, http2_records
 from kvbench.wire.http2_records import FRAME_BYTES_MAX, FRAME_HEADER_BYTES
@@ -96,160 +97,162 @@ UNKNOWN, GRPC, HTTP1, PEER = (int(kind) for kind in Kind)
 TOLD, AWARE, DONE = int(Leaving.TOLD), int(Leaving.AWARE), int(Leaving.DONE)
 FREE, OPEN, ENDING = (int(state) for state in LinkState)
 
-LINK = np.dtype(
-    [
-        ("fd", np.int32),
-        ("state", np.int32),  # LinkState
-        ("kind", np.int32),  # Kind
-        ("mask", np.int32),  # what epoll watches it for
-        ("dirty", np.int32),  # 1: in the list of connections to flush
-        ("blocked", np.int32),  # 1: not read, because what it is owed for control frames is not sent
-        ("kept", np.int32),  # its place is kept for members: 1: whether it is one is to be seen, 2: it is
-        ("again", np.int32),  # 1: in the list of connections that have unread bytes to go on with
-        ("leaving", np.int32),  # Leaving: whether the client knows that it is to go elsewhere
-        ("next", np.int32),  # of the free list, or of those without a call (idle)
-        ("before", np.int32),
-        ("owed", np.int32),  # first call whose response waits for the windows; -1: none
-        ("owed_last", np.int32),
-        ("calls", np.int32),
-        ("tag", np.int64),  # PEER: the member's position; HTTP1: what its request is called, -1: none came yet
-        ("unread_at", np.int64),  # bytes read and not dealt with, in the pool; -1: none
-        ("unread_bytes", np.int64),
-        ("tx_at", np.int64),  # unsent bytes: arena[tx_at + tx_start : tx_at + tx_end]; -1: none
-        ("tx_room", np.int64),
-        ("tx_start", np.int64),
-        ("tx_end", np.int64),
-        ("held_bytes", np.int64),  # of the pool, by its calls
-        ("opened_ns", np.int64),
-        ("left_ns", np.int64),  # when the client was last told to go elsewhere
-        ("received_ns", np.int64),
-        ("sent_ns", np.int64),  # when it last took something, or was owed nothing when swept
-        ("resets", np.int64),  # streams given up by the peer since the last sweep
-        ("idle_frames", np.int64),  # HTTP2's count at the last sweep
-        ("broken", np.int64),  # not 0: an EndError, with which it is to be dropped
-        ("bytes_received", np.int64),
-        ("bytes_sent", np.int64),
-    ],
-    align=True,
-)
-"""A connection; its HTTP/2 state is apart.
 
-Who writes something to it marks it ``dirty``: it is flushed when the loop's turn ends, and epoll is then told what to
-watch it for. Who changes what that depends on (``state``, ``blocked``, ``broken``) marks it too. A flush that makes
-room ends ``blocked``, and what was left unread is dealt with ``again``.
-"""
+class Link(TypedDict):
+    """A connection; its HTTP/2 state is apart.
 
-CALL = np.dtype(
-    [
-        *((name, np.int64) for name in grpc.ASSEMBLY.names or ()),
-        ("generation", np.int64),
-        ("link", np.int64),  # its connection, -1: free
-        ("stream", np.int64),
-        ("method", np.int64),
-        ("next", np.int64),  # of the free list, of the connection's list of calls that are owed something
-        ("asked", np.int64),  # requests handed out
-        ("greeted", np.int64),  # 1: the response's headers are sent
-        ("half_closed", np.int64),  # 1: the peer sends nothing more
-        ("owed_at", np.int64),  # a response that waits for the windows, in the pool; -1: none
-        ("owed_room", np.int64),
-        ("owed_size", np.int64),
-        ("owed_first", np.int64),  # bytes of the first response in it; small ones may have been put behind that
-        ("owed_sent", np.int64),
-        ("owed_ends", np.int64),  # 1: trailers follow it
-        ("tag", np.int64),  # of a Watch: its stream in the store; -1: none yet
-        ("waits", np.int64),  # 1: the user wants to know when nothing is owed any more
-        ("listed", np.int64),  # 1: in the list of calls that nothing is owed any more
-        ("count", np.int64),  # LeaseKeepAlive: requests not answered yet; Watch: requests put off
-        ("needs_leader", np.int64),  # 1: the client wants to know when there is no leader
-        ("begun_ns", np.int64),
-        ("kept_at", np.int64),  # its request, in the pool, where it may have to be offered again; -1: not kept
-        ("kept_bytes", np.int64),
-    ],
-    align=True,
-)
-"""A call on a stream, with its message under way (the fields of grpc.ASSEMBLY)."""
+    Writing to it marks it ``dirty``: it is flushed at the end of the loop's turn, and its epoll mask is updated. A
+    change to what that mask depends on (``state``, ``blocked``, ``broken``) marks it too. A flush that makes room ends
+    ``blocked``, and what was left unread is dealt with ``again``.
+    """
 
-END = np.dtype(
-    [
-        # limits
-        ("places_kept", np.int64),  # of ``links``, for other members only
-        ("held_bytes_max", np.int64),  # of a connection's calls
-        ("greeting_ns", np.int64),  # time for a connection's greeting
-        ("stall_ns", np.int64),  # time without a byte, inside a frame or a request
-        ("resets_max", np.int64),  # streams that a peer may give up between two sweeps of a connection
-        ("idle_frames_max", np.int64),  # frames without content between two sweeps
-        # lists
-        ("link_free", np.int64),
-        ("call_free", np.int64),
-        ("idle_first", np.int64),  # connections without a call; -1: none
-        ("idle_last", np.int64),
-        ("link_used", np.int64),  # places of ``links`` ever used
-        ("call_used", np.int64),
-        ("swept", np.int64),
-        # the connection being read
-        ("link", np.int64),
-        ("at", np.int64),
-        ("stop", np.int64),
-        ("part_call", np.int64),  # the frame being cut into messages: its call; -1: none
-        ("part_at", np.int64),
-        ("part_end", np.int64),
-        ("part_ends", np.int64),
-        # what next_request found
-        ("call", np.int64),
-        ("request_at", np.int64),
-        ("request_end", np.int64),
-        # the response being written
-        ("open_at", np.int64),
-        ("open_room", np.int64),
-        ("open_way", np.int64),
-        ("now_ns", np.int64),  # when this turn of the user's loop began
-        # counters
-        ("http_asked", np.int64),  # HTTP/1.1 requests passed on
-        ("links_open", np.int64),
-        ("members_kept", np.int64),  # those of them that are members in places kept for them
-        ("calls_open", np.int64),
-        ("accepted", np.int64),
-        ("turned_away", np.int64),  # connections closed at once for lack of a place
-        ("displaced", np.int64),  # idle connections whose place a newcomer got
-        ("dropped", np.int64),  # connections broken off by this end
-        ("refused_streams", np.int64),
-        ("bytes_received", np.int64),
-        ("bytes_sent", np.int64),
-        # shared state
-        ("pool", grpc_pool.POOL),
-        ("message", grpc.MESSAGE),
-        ("headers_bytes", np.int64),
-        ("trailers_bytes", np.int64),
-        ("headers", np.uint8, (BLOCK_BYTES_MAX,)),
-        ("trailers", np.uint8, (BLOCK_BYTES_MAX,)),
-        ("text", np.uint8, (TEXT_BYTES_MAX,)),
-        ("http2", http2_records.HTTP2_SHARED),
-        ("settings", http2_records.HTTP2),  # of a new connection
-    ],
-    align=True,
-)
-"""What all connections share."""
+    fd: Int32
+    state: Int32  # LinkState
+    kind: Int32  # Kind
+    mask: Int32  # what epoll watches it for
+    dirty: Int32  # 1: in the list of connections to flush
+    blocked: Int32  # 1: not read, because what it is owed for control frames is not sent
+    kept: Int32  # its place is kept for members: 1: whether it is one is to be seen, 2: it is
+    again: Int32  # 1: in the list of connections that have unread bytes to go on with
+    leaving: Int32  # Leaving: whether the client knows that it is to go elsewhere
+    next: Int32  # of the free list, or of those without a call (idle)
+    before: Int32
+    owed: Int32  # first call whose response waits for the windows; -1: none
+    owed_last: Int32
+    calls: Int32
+    tag: Int64  # PEER: the member's position; HTTP1: what its request is called, -1: none came yet
+    unread_at: Int64  # bytes read and not dealt with, in the pool; -1: none
+    unread_bytes: Int64
+    tx_at: Int64  # unsent bytes: arena[tx_at + tx_start : tx_at + tx_end]; -1: none
+    tx_room: Int64
+    tx_start: Int64
+    tx_end: Int64
+    held_bytes: Int64  # of the pool, by its calls
+    opened_ns: Int64
+    left_ns: Int64  # when the client was last told to go elsewhere
+    received_ns: Int64
+    sent_ns: Int64  # when it last took something, or was owed nothing when swept
+    resets: Int64  # streams given up by the peer since the last sweep
+    idle_frames: Int64  # HTTP2's count at the last sweep
+    broken: Int64  # not 0: an EndError, with which it is to be dropped
+    bytes_received: Int64
+    bytes_sent: Int64
+
+
+LINK = dtype_of(Link)
+
+
+class Call(grpc.Assembly):
+    """A call on a stream, with its message under way."""
+
+    generation: Int64
+    link: Int64  # its connection, -1: free
+    stream: Int64
+    method: Int64
+    next: Int64  # of the free list, of the connection's list of calls that are owed something
+    asked: Int64  # requests handed out
+    greeted: Int64  # 1: the response's headers are sent
+    half_closed: Int64  # 1: the peer sends nothing more
+    owed_at: Int64  # a response that waits for the windows, in the pool; -1: none
+    owed_room: Int64
+    owed_size: Int64
+    owed_first: Int64  # bytes of the first response in it; small ones may have been put behind that
+    owed_sent: Int64
+    owed_ends: Int64  # 1: trailers follow it
+    tag: Int64  # of a Watch: its stream in the store; -1: none yet
+    waits: Int64  # 1: the user wants to know when nothing is owed any more
+    listed: Int64  # 1: in the list of calls that nothing is owed any more
+    count: Int64  # LeaseKeepAlive: requests not answered yet; Watch: requests put off
+    needs_leader: Int64  # 1: the client wants to know when there is no leader
+    begun_ns: Int64
+    kept_at: Int64  # its request, in the pool, where it may have to be offered again; -1: not kept
+    kept_bytes: Int64
+
+
+CALL = dtype_of(Call)
+
+
+class SharedState(TypedDict):
+    """What all connections share."""
+
+    # limits
+    places_kept: Int64  # of ``links``, for other members only
+    held_bytes_max: Int64  # of a connection's calls
+    greeting_ns: Int64  # time for a connection's greeting
+    stall_ns: Int64  # time without a byte, inside a frame or a request
+    resets_max: Int64  # streams that a peer may give up between two sweeps of a connection
+    idle_frames_max: Int64  # frames without content between two sweeps
+    # lists
+    link_free: Int64
+    call_free: Int64
+    idle_first: Int64  # connections without a call; -1: none
+    idle_last: Int64
+    link_used: Int64  # places of ``links`` ever used
+    call_used: Int64
+    swept: Int64
+    # the connection being read
+    link: Int64
+    at: Int64
+    stop: Int64
+    part_call: Int64  # the frame being cut into messages: its call; -1: none
+    part_at: Int64
+    part_end: Int64
+    part_ends: Int64
+    # what next_request found
+    call: Int64
+    request_at: Int64
+    request_end: Int64
+    # the response being written
+    open_at: Int64
+    open_room: Int64
+    open_way: Int64
+    now_ns: Int64  # when this turn of the user's loop began
+    # counters
+    http_asked: Int64  # HTTP/1.1 requests passed on
+    links_open: Int64
+    members_kept: Int64  # those of them that are members in places kept for them
+    calls_open: Int64
+    accepted: Int64
+    turned_away: Int64  # connections closed at once for lack of a place
+    displaced: Int64  # idle connections whose place a newcomer got
+    dropped: Int64  # connections broken off by this end
+    refused_streams: Int64
+    bytes_received: Int64
+    bytes_sent: Int64
+    # shared state
+    pool: grpc_pool.Pool
+    message: grpc.Message
+    headers_bytes: Int64
+    trailers_bytes: Int64
+    headers: Annotated[Buffer, np.uint8, BLOCK_BYTES_MAX]
+    trailers: Annotated[Buffer, np.uint8, BLOCK_BYTES_MAX]
+    text: Annotated[Buffer, np.uint8, TEXT_BYTES_MAX]
+    http2: http2_records.Http2Shared
+    settings: http2_records.Http2  # of a new connection
+
+
+END = dtype_of(SharedState)
 
 
 @bundle
 class Connections(NamedTuple):
     """A gRPC server's connections and calls."""
 
-    links: npt.NDArray[np.void]
-    """LINK[n]"""
-    http2: npt.NDArray[np.void]
-    """HTTP2[n]"""
-    calls: npt.NDArray[np.void]
-    """CALL[m]"""
-    state: npt.NDArray[np.void]
-    """END[1]"""
-    arena: npt.NDArray[np.uint8]
+    links: Table[Link]
+    """n rows"""
+    http2: Table[http2_records.Http2]
+    """One row per link"""
+    calls: Table[Call]
+    """m rows"""
+    state: Table[SharedState]
+    """One row"""
+    arena: Buffer
     """All bytes."""
-    started: npt.NDArray[np.int64]
+    started: Numbers
     """int64[METHODS_COUNTED]: calls begun, by method"""
-    handled: npt.NDArray[np.int64]
+    handled: Numbers
     """int64[METHODS_COUNTED * STATUSES]: calls ended, by method and status"""
-    durations: npt.NDArray[np.int64]
+    durations: Numbers
     """int64[METHODS_COUNTED * DURATIONS]: how many calls lasted up to each of DURATION_BOUNDS_NS; longer; ns of all"""
     dirty: npt.NDArray[np.int32]
     """int32[n + 1]: how many connections have something to send, then which"""
@@ -257,8 +260,8 @@ class Connections(NamedTuple):
     """int32[n + 1]: how many connections have unread bytes that can be dealt with now, then which"""
     writable: npt.NDArray[np.int32]
     """int32[m + 1]: how many calls, of those whose user waits for it, are owed nothing any more, then which"""
-    events: npt.NDArray[np.uint8]
-    scratch: npt.NDArray[np.uint8]
+    events: Buffer
+    scratch: Buffer
     epoll: npt.NDArray[np.int32]
     """These three as net.records.Net has them."""
 
@@ -279,7 +282,7 @@ def new_connections(
     connections, of other members.
     """
     places = connections + places_kept
-    state = np.zeros(1, END)
+    state = new_table(SharedState, 1)
     # Every connection has these settings when it is accepted: to write them into each record now would touch them all.
     http2_records.set_up(state["settings"], state["http2"], http2_records.SERVER, streams, min(streams, RING_FIRST))
     for name, block in zip(("headers", "trailers"), grpc.response_blocks(), strict=True):
@@ -299,9 +302,9 @@ def new_connections(
     for name in ("link_free", "call_free", "idle_first", "idle_last", "part_call"):
         state[name] = -1
     return Connections(
-        links=reserve(places * LINK.itemsize).view(LINK),
-        http2=reserve(places * http2_records.HTTP2.itemsize).view(http2_records.HTTP2),
-        calls=reserve(calls * CALL.itemsize).view(CALL),
+        links=reserve_table(Link, places),
+        http2=reserve_table(http2_records.Http2, places),
+        calls=reserve_table(Call, calls),
         state=state,
         arena=reserve(POOL_AT + marks_bytes + arena_bytes),
         started=np.zeros(METHODS_COUNTED, np.int64),

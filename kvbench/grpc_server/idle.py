@@ -4,9 +4,8 @@ The list goes through ``next`` and ``before`` of the connections: a gRPC connect
 """
 
 import socket
-from typing import Any
 
-from kvbench.grpc_server.grpc_records import OPEN
+from kvbench.grpc_server.grpc_records import OPEN, Connections
 from kvbench.jit import kernel
 from kvbench.rt import libc
 
@@ -16,7 +15,7 @@ PEEK = int(socket.MSG_PEEK)
 
 
 @kernel
-def join(connections: Any, position: int) -> None:
+def join(connections: Connections, position: int) -> None:
     """A connection has no call from now on: it is the last one of the list."""
     link, state = connections.links[position], connections.state[0]
     last = int(state["idle_last"])
@@ -30,7 +29,7 @@ def join(connections: Any, position: int) -> None:
 
 
 @kernel
-def leave(connections: Any, position: int) -> None:
+def leave(connections: Connections, position: int) -> None:
     """A connection of the list gets a call, or is closed."""
     link, state = connections.links[position], connections.state[0]
     before, following = int(link["before"]), int(link["next"])
@@ -45,7 +44,7 @@ def leave(connections: Any, position: int) -> None:
 
 
 @kernel
-def is_at_rest(connections: Any, position: int) -> bool:
+def is_at_rest(connections: Connections, position: int) -> bool:
     """Whether nothing of a connection without a call is under way: its greeting, half a frame, bytes either way."""
     link, h2 = connections.links[position], connections.http2[position]
     if link["state"] != OPEN or h2["settings_seen"] == 0 or h2["block_stream"] != 0:
@@ -56,7 +55,7 @@ def is_at_rest(connections: Any, position: int) -> bool:
 
 
 @kernel
-def longest_idle(connections: Any) -> int:
+def longest_idle(connections: Connections) -> int:
     """The connection at rest that has had no call for the longest time; -1: none was found among the first LOOKS_MAX.
 
     Those that are not at rest go to the list's end, so that the next search looks at others.

@@ -1,11 +1,11 @@
 """What a gRPC server itself refuses before any store sees it: statuses and texts, as grpc-go's server words them."""
 
 from enum import IntEnum
-from typing import Any
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy
 from kvbench.wire import grpc
 
@@ -60,7 +60,7 @@ def status_of(refusal: int) -> int:
 
 
 @kernel
-def write_refusal(text: Any, refusal: int) -> int:
+def write_refusal(text: Buffer, refusal: int) -> int:
     """Write a Refusal's text to the beginning of ``text``. Returns its length."""
     size = int(_TEXT_BYTES[refusal])
     copy(text, 0, _TEXT, refusal * _STRIDE, size)
@@ -68,7 +68,7 @@ def write_refusal(text: Any, refusal: int) -> int:
 
 
 @kernel
-def write_number(text: Any, at: int, value: int) -> int:
+def write_number(text: Buffer, at: int, value: int) -> int:
     """Write a number that is not negative in decimal. Returns its end."""
     digits = 1
     scale = 10
@@ -82,7 +82,7 @@ def write_number(text: Any, at: int, value: int) -> int:
 
 
 @kernel
-def write_too_large(text: Any, size: int, limit: int) -> int:
+def write_too_large(text: Buffer, size: int, limit: int) -> int:
     """TOO_LARGE's text with both numbers. Returns its length."""
     at = write_refusal(text, TOO_LARGE)
     text[at] = 32

@@ -5,8 +5,6 @@ Every connection is read into the same buffer at the arena's beginning: ``begin_
 behind ``room`` and sent by ``send_some``. Nothing here knows a protocol.
 """
 
-from typing import Any
-
 from kvbench.grpc_server import idle
 from kvbench.grpc_server.grpc_records import (
     ENDING,
@@ -19,8 +17,11 @@ from kvbench.grpc_server.grpc_records import (
     TX_BYTES_MAX,
     UNKNOWN,
     UNREAD_BYTES_MAX,
+    Connections,
+    Link,
 )
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.net import table
 from kvbench.rt import libc
 from kvbench.rt.buffer import copy
@@ -36,7 +37,7 @@ TURNED_AWAY, NO_DESCRIPTOR = -2, -3
 
 
 @kernel
-def listen(connections: Any, listener: int) -> int:
+def listen(connections: Connections, listener: int) -> int:
     """Create the epoll descriptor and watch the listening socket. Returns 0, or -errno."""
     code = table.open_epoll(connections)
     if code < 0:
@@ -47,14 +48,14 @@ def listen(connections: Any, listener: int) -> int:
 
 
 @kernel
-def is_full(connections: Any) -> bool:
+def is_full(connections: Connections) -> bool:
     """Whether all places are taken that are not kept for members."""
     state = connections.state[0]
     return bool(state["links_open"] - state["members_kept"] >= len(connections.links) - state["places_kept"])
 
 
 @kernel
-def accept(connections: Any, listener: int, now: int) -> int:
+def accept(connections: Connections, listener: int, now: int) -> int:
     """Accept one connection. Returns its position, -1 when none waits, TURNED_AWAY or NO_DESCRIPTOR."""
     fd = libc.accept4(listener, 0, 0, libc.SOCK_NONBLOCK | libc.SOCK_CLOEXEC)
     if fd < 0:
@@ -81,7 +82,7 @@ def accept(connections: Any, listener: int, now: int) -> int:
 
 
 @kernel
-def open_link(connections: Any, position: int, fd: int, now: int) -> None:
+def open_link(connections: Connections, position: int, fd: int, now: int) -> None:
     """A connection begins its life at a free place."""
     link = connections.links[position]
     link["fd"] = fd
@@ -115,7 +116,7 @@ def open_link(connections: Any, position: int, fd: int, now: int) -> None:
 
 
 @kernel
-def watch_for(connections: Any, position: int, mask: int) -> None:
+def watch_for(connections: Connections, position: int, mask: int) -> None:
     """Have epoll watch a connection for what ``mask`` says."""
     link = connections.links[position]
     if link["mask"] != mask:
@@ -124,7 +125,7 @@ def watch_for(connections: Any, position: int, mask: int) -> None:
 
 
 @kernel
-def wanted(link: Any) -> int:
+def wanted(link: Link) -> int:
     """What epoll is to watch a connection for."""
     mask = 0
     if link["state"] == OPEN and link["blocked"] == 0:
@@ -135,7 +136,7 @@ def wanted(link: Any) -> int:
 
 
 @kernel
-def may_hold(connections: Any, position: int, more: int) -> bool:
+def may_hold(connections: Connections, position: int, more: int) -> bool:
     """Whether a connection's calls may hold ``more`` bytes of the pool.
 
     While more than half of the pool is held, each may hold half of what is free: however many take what they can get,
@@ -150,7 +151,7 @@ def may_hold(connections: Any, position: int, more: int) -> bool:
 
 
 @kernel
-def begin_read(connections: Any, position: int, now: int, receive: bool) -> int:
+def begin_read(connections: Connections, position: int, now: int, receive: bool) -> int:
     """Bring what is unread of a connection, and with ``receive`` what its socket has, to ``arena[at:stop]``.
 
     Returns SOME, NOTHING (and ``end_read`` is not needed), or GONE. What is more than a frame and not dealt with yet is
@@ -173,7 +174,7 @@ def begin_read(connections: Any, position: int, now: int, receive: bool) -> int:
 
 
 @kernel
-def begin_with(connections: Any, position: int, got: int) -> None:
+def begin_with(connections: Connections, position: int, got: int) -> None:
     """``got`` more bytes of a connection are in the arena already, where those that are unread end: begin with both."""
     link, state = connections.links[position], connections.state[0]
     size = int(link["unread_bytes"])
@@ -189,7 +190,7 @@ def begin_with(connections: Any, position: int, got: int) -> None:
 
 
 @kernel
-def end_read(connections: Any, position: int) -> int:
+def end_read(connections: Connections, position: int) -> int:
     """Keep what was read of a connection and not dealt with. Returns 0, or NO_MEMORY."""
     link, state = connections.links[position], connections.state[0]
     at = int(state["at"])
@@ -206,7 +207,7 @@ def end_read(connections: Any, position: int) -> int:
 
 
 @kernel
-def room(connections: Any, position: int, size: int) -> bool:
+def room(connections: Connections, position: int, size: int) -> bool:
     """Make sure that ``size`` bytes can be written at ``arena[tx_at + tx_end:]``. Returns whether they can."""
     link, pool = connections.links[position], connections.state[0]["pool"]
     unsent = int(link["tx_end"]) - int(link["tx_start"])
@@ -233,7 +234,7 @@ def room(connections: Any, position: int, size: int) -> bool:
 
 
 @kernel
-def mark_dirty(connections: Any, position: int) -> None:
+def mark_dirty(connections: Connections, position: int) -> None:
     """Have the connection flushed when this turn of the loop ends."""
     link = connections.links[position]
     if link["dirty"] == 0:
@@ -243,7 +244,7 @@ def mark_dirty(connections: Any, position: int) -> None:
 
 
 @kernel
-def go_on(connections: Any, position: int) -> None:
+def go_on(connections: Connections, position: int) -> None:
     """A connection has unread bytes and is no longer blocked: have it dealt with in the next turn."""
     link = connections.links[position]
     link["blocked"] = 0
@@ -254,7 +255,7 @@ def go_on(connections: Any, position: int) -> None:
 
 
 @kernel
-def append(connections: Any, position: int, source: Any, at: int, size: int) -> bool:
+def append(connections: Connections, position: int, source: Buffer, at: int, size: int) -> bool:
     """Write bytes to a connection. Returns False, having written nothing, when there is no room for them."""
     if not room(connections, position, size):
         return False
@@ -266,7 +267,7 @@ def append(connections: Any, position: int, source: Any, at: int, size: int) -> 
 
 
 @kernel
-def send_some(connections: Any, position: int, now: int) -> int:
+def send_some(connections: Connections, position: int, now: int) -> int:
     """One send of what is unsent. Returns how many bytes still are, or GONE."""
     link, state = connections.links[position], connections.state[0]
     left = int(link["tx_end"]) - int(link["tx_start"])
@@ -294,14 +295,14 @@ def send_some(connections: Any, position: int, now: int) -> int:
 
 
 @kernel
-def end_link(connections: Any, position: int) -> None:
+def end_link(connections: Connections, position: int) -> None:
     """Read no more of a connection, and close it once all is sent."""
     connections.links[position]["state"] = ENDING
     mark_dirty(connections, position)
 
 
 @kernel
-def close_link(connections: Any, position: int) -> None:
+def close_link(connections: Connections, position: int) -> None:
     """Close a connection and give back its buffers. Its calls are gone already."""
     link, state = connections.links[position], connections.state[0]
     if link["state"] == FREE:
@@ -326,7 +327,7 @@ def close_link(connections: Any, position: int) -> None:
 
 
 @kernel
-def close_all(connections: Any) -> None:
+def close_all(connections: Connections) -> None:
     """Close every connection, and epoll's descriptor."""
     for position in range(connections.state[0]["link_used"]):
         close_link(connections, position)

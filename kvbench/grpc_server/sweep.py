@@ -1,8 +1,6 @@
 """Finding connections that hold something and do not move: a bounded look at some of them each time."""
 
-from typing import Any
-
-from kvbench.grpc_server.grpc_records import ENDING, FREE, GRPC, STALLED, UNKNOWN, UNSENT
+from kvbench.grpc_server.grpc_records import ENDING, FREE, GRPC, STALLED, UNKNOWN, UNSENT, Connections
 from kvbench.jit import kernel
 from kvbench.rt import libc
 from kvbench.rt.buffer import load_le64
@@ -17,7 +15,7 @@ TRIM_BITS = 20
 
 
 @kernel
-def sweep(connections: Any, now: int, most: int) -> int:
+def sweep(connections: Connections, now: int, most: int) -> int:
     """Look at up to ``most`` more connections. Returns the first to be dropped (``broken`` says why), or -1."""
     state = connections.state[0]
     used = int(state["link_used"])
@@ -35,7 +33,7 @@ def sweep(connections: Any, now: int, most: int) -> int:
 
 
 @kernel
-def judge(connections: Any, position: int, now: int) -> int:
+def judge(connections: Connections, position: int, now: int) -> int:
     """Begin a connection's counts of floods anew, and see whether it has stood still for too long. Returns 0 or why."""
     link, h2, state = connections.links[position], connections.http2[position], connections.state[0]
     is_grpc = link["kind"] == GRPC
@@ -64,7 +62,7 @@ def judge(connections: Any, position: int, now: int) -> int:
 
 
 @kernel
-def trim(connections: Any) -> None:
+def trim(connections: Connections) -> None:
     """Give the pool's memory back where nothing is in it and much of it was used."""
     pool = connections.state[0]["pool"]
     free = int(pool["front"]) - int(pool["base"]) - int(pool["held"])

@@ -3,16 +3,18 @@
 The other end of ``load.bare``; together they measure what the kernel's sockets cost for a protocol's traffic.
 """
 
-from typing import Any
+import numpy as np
+import numpy.typing as npt
 
 from kvbench.calibrate.null import network
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.net import table
-from kvbench.net.net_records import OPEN
+from kvbench.net.net_records import OPEN, Net
 
 
 @kernel
-def answer(net: Any, connection: int, request_bytes: int, response_bytes: int) -> None:
+def answer(net: Net, connection: int, request_bytes: int, response_bytes: int) -> None:
     """Turn whole requests in rx into responses in tx, as far as there is room; ``more`` when there was not."""
     row = net.connections[connection]
     waiting = (row["rx_end"] - row["rx_start"]) // request_bytes
@@ -26,7 +28,9 @@ def answer(net: Any, connection: int, request_bytes: int, response_bytes: int) -
 
 
 @kernel
-def serve(net: Any, listener: int, ready: Any, stop: Any, request_bytes: int, response_bytes: int) -> int:
+def serve(
+    net: Net, listener: int, ready: npt.NDArray[np.int32], stop: Numbers, request_bytes: int, response_bytes: int
+) -> int:
     """Answer until ``stop`` (int64[1]) is set. Returns 0, or -errno when epoll cannot be had."""
     code = network.begin(net, listener)
     if code < 0:
@@ -43,7 +47,7 @@ def serve(net: Any, listener: int, ready: Any, stop: Any, request_bytes: int, re
     return 0
 
 
-def serve_bare(listener: int, connections: int, stop: Any, request_bytes: int, response_bytes: int) -> int:
+def serve_bare(listener: int, connections: int, stop: Numbers, request_bytes: int, response_bytes: int) -> int:
     """Serve on a listening descriptor until ``stop`` (int64[1]) is not 0."""
     net = table.new_net(connections, [], 1 << 16, 1 << 16)
     return int(serve(net, listener, network.new_ready(net), stop, request_bytes, response_bytes))

@@ -4,13 +4,12 @@ Revisions count up with every write. What the load engine reaches against it is 
 connections are those of the built-in store's server.
 """
 
-from typing import Any
-
 from kvbench.calibrate.null.etcd_answers import ANSWER_BYTES_MAX, INVALID_ARGUMENT, UNIMPLEMENTED, write_answer
 from kvbench.calibrate.null.etcd_records import NullEtcd, new_null_etcd
 from kvbench.grpc_server import answers, intake, refusals, sockets, sweep
-from kvbench.grpc_server.grpc_records import FREE, UNKNOWN
+from kvbench.grpc_server.grpc_records import FREE, UNKNOWN, Connections
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.net import table
 from kvbench.rt import libc
 from kvbench.rt.atomics import load
@@ -24,7 +23,7 @@ TURN_NS = 100_000_000
 
 
 @kernel
-def answer(null: Any, number: int) -> None:
+def answer(null: NullEtcd, number: int) -> None:
     """Answer the request that the state names."""
     end, shared = null.end, null.shared[0]
     state, call = end.state[0], end.calls[number]
@@ -50,7 +49,7 @@ def answer(null: Any, number: int) -> None:
 
 
 @kernel
-def refuse(connections: Any, number: int, status: int) -> None:
+def refuse(connections: Connections, number: int, status: int) -> None:
     """End a call without a response: with a gRPC status, or 0 for lack of memory."""
     refusal = refusals.BAD_MESSAGE
     if status == 0:
@@ -62,14 +61,14 @@ def refuse(connections: Any, number: int, status: int) -> None:
 
 
 @kernel
-def serve_connection(null: Any, position: int, receive: bool, now: int) -> int:
+def serve_connection(null: NullEtcd, position: int, receive: bool, now: int) -> int:
     """Answer every request that has come on a connection. Returns 0, or a negative code: hang up."""
     found = sockets.begin_read(null.end, position, now, receive)
     return serve_read(null, position) if found > 0 else found
 
 
 @kernel
-def serve_read(null: Any, position: int) -> int:
+def serve_read(null: NullEtcd, position: int) -> int:
     """``serve_connection`` for what was read."""
     end = null.end
     if end.links[position]["kind"] == UNKNOWN:
@@ -91,7 +90,7 @@ def serve_read(null: Any, position: int) -> int:
 
 
 @kernel
-def drop(connections: Any, position: int, now: int) -> None:
+def drop(connections: Connections, position: int, now: int) -> None:
     """Break a connection off, after one try to send what is written."""
     sockets.send_some(connections, position, now)
     intake.next_lost(connections, position)
@@ -99,7 +98,7 @@ def drop(connections: Any, position: int, now: int) -> None:
 
 
 @kernel
-def on_events(null: Any, listener: int, happened: int, now: int) -> None:
+def on_events(null: NullEtcd, listener: int, happened: int, now: int) -> None:
     """Deal with what epoll reported."""
     end = null.end
     for event in range(happened):
@@ -120,7 +119,7 @@ def on_events(null: Any, listener: int, happened: int, now: int) -> None:
 
 
 @kernel
-def go_on(null: Any, now: int) -> None:
+def go_on(null: NullEtcd, now: int) -> None:
     """Go on with connections that were blocked, and send what was written."""
     end = null.end
     total = int(end.again[0])
@@ -143,7 +142,7 @@ def go_on(null: Any, now: int) -> None:
 
 
 @kernel
-def serve(null: Any, listener: int, stop: Any) -> int:
+def serve(null: NullEtcd, listener: int, stop: Numbers) -> int:
     """Answer until ``stop`` (int64[1]) is set. Returns 0, or -errno when epoll cannot be had."""
     end = null.end
     code = sockets.listen(end, listener)
@@ -165,6 +164,6 @@ def serve(null: Any, listener: int, stop: Any) -> int:
     return 0
 
 
-def serve_etcd(listener: int, connections: int, stop: Any, value_bytes: int = 256) -> int:
+def serve_etcd(listener: int, connections: int, stop: Numbers, value_bytes: int = 256) -> int:
     """Serve on a listening descriptor until ``stop`` (int64[1]) is not 0. Returns 0, or -errno."""
     return int(serve(new_null_etcd(connections, value_bytes), listener, stop))

@@ -1,8 +1,9 @@
 """What the null server answers: a request's message read field by field, and its response written."""
 
-from typing import Any
-
+from kvbench.calibrate.null.etcd_records import NullState
+from kvbench.grpc_server.grpc_records import Call
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.wire import etcd_methods, etcd_requests, etcd_responses, protobuf
 from kvbench.wire.protobuf import BYTES, COUNTS, ENDS, STARTS, read_message
 
@@ -19,7 +20,9 @@ INVALID_ARGUMENT, RESOURCE_EXHAUSTED, UNIMPLEMENTED, INTERNAL = 3, 8, 12, 13
 
 
 @kernel
-def write_answer(shared: Any, method: int, call: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def write_answer(
+    shared: NullState, method: int, call: Call, buf: Buffer, at: int, end: int, tx: Buffer, to: int
+) -> int:
     """The response to the request ``buf[at:end]`` at ``tx[to:]``. Returns its end, or minus a gRPC status."""
     if method == etcd_methods.PUT:
         return answer_put(shared, buf, at, end, tx, to)
@@ -35,7 +38,7 @@ def write_answer(shared: Any, method: int, call: Any, buf: Any, at: int, end: in
 
 
 @kernel
-def answer_put(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def answer_put(shared: NullState, buf: Buffer, at: int, end: int, tx: Buffer, to: int) -> int:
     """PutResponse: a header with the next revision."""
     fields = shared["fields"]
     if read_message(buf, at, end, etcd_requests.PUT_NUMBERS, etcd_requests.PUT_BYTES, fields) < 0:
@@ -47,7 +50,7 @@ def answer_put(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> in
 
 
 @kernel
-def answer_range(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def answer_range(shared: NullState, buf: Buffer, at: int, end: int, tx: Buffer, to: int) -> int:
     """RangeResponse: the key asked for, with a value of the set size; a range holds its first key only."""
     fields = shared["fields"]
     if read_message(buf, at, end, etcd_requests.RANGE_NUMBERS, etcd_requests.RANGE_BYTES, fields) < 0:
@@ -69,7 +72,7 @@ def answer_range(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> 
 
 
 @kernel
-def answer_delete(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def answer_delete(shared: NullState, buf: Buffer, at: int, end: int, tx: Buffer, to: int) -> int:
     """DeleteRangeResponse: one key deleted."""
     fields = shared["fields"]
     if read_message(buf, at, end, etcd_requests.DELETE_NUMBERS, etcd_requests.DELETE_BYTES, fields) < 0:
@@ -82,7 +85,7 @@ def answer_delete(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) ->
 
 
 @kernel
-def answer_txn(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def answer_txn(shared: NullState, buf: Buffer, at: int, end: int, tx: Buffer, to: int) -> int:
     """TxnResponse: every comparison holds, and every request of the success branch has its response."""
     shared["revision"] += 1
     revision = int(shared["revision"])
@@ -109,7 +112,7 @@ def answer_txn(shared: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> in
 
 
 @kernel
-def read_operation(shared: Any, buf: Any, at: int, end: int) -> int:
+def read_operation(shared: NullState, buf: Buffer, at: int, end: int) -> int:
     """Read a RequestOp with the request in it. Returns which it is (OP_PUT, ...), or minus a gRPC status."""
     inner = shared["inner"]
     if read_message(buf, at, end, 0, etcd_requests.OPERATION_BYTES, inner) < 0:
@@ -127,7 +130,7 @@ def read_operation(shared: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def write_operation_answer(tx: Any, to: int, kind: int, revision: int) -> int:
+def write_operation_answer(tx: Buffer, to: int, kind: int, revision: int) -> int:
     """A ResponseOp whose response has a header and nothing else."""
     size = protobuf.message_field_bytes(protobuf.varint_field_bytes(revision))
     to = etcd_requests.write_operation(tx, to, 3, kind, size)
@@ -136,7 +139,7 @@ def write_operation_answer(tx: Any, to: int, kind: int, revision: int) -> int:
 
 
 @kernel
-def answer_watch(shared: Any, call: Any, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def answer_watch(shared: NullState, call: Call, buf: Buffer, at: int, end: int, tx: Buffer, to: int) -> int:
     """WatchResponse: created, canceled, or where the store is. No event ever comes: nothing is stored."""
     fields = shared["fields"]
     if read_message(buf, at, end, 0, etcd_requests.WATCH_BYTES, fields) < 0:
@@ -159,7 +162,7 @@ def answer_watch(shared: Any, call: Any, buf: Any, at: int, end: int, tx: Any, t
 
 
 @kernel
-def answer_lease(shared: Any, method: int, buf: Any, at: int, end: int, tx: Any, to: int) -> int:
+def answer_lease(shared: NullState, method: int, buf: Buffer, at: int, end: int, tx: Buffer, to: int) -> int:
     """LeaseGrantResponse, LeaseRevokeResponse or LeaseKeepAliveResponse: every lease exists."""
     fields = shared["fields"]
     if read_message(buf, at, end, etcd_requests.LEASE_NUMBERS, 0, fields) < 0:

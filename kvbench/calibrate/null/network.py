@@ -18,13 +18,14 @@ RECEIVED again once the bytes are gone.
 """
 
 import socket
-from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.net import table
-from kvbench.net.net_records import CLOSED, OPEN, WATCHED
+from kvbench.net.net_records import CLOSED, OPEN, WATCHED, Net
 from kvbench.rt import libc
 from kvbench.rt.atomics import load
 from kvbench.rt.clock import monotonic_ns
@@ -54,13 +55,13 @@ def listen(host: str, port: int) -> tuple[int, int]:
     return listener.detach(), bound
 
 
-def new_ready(net: Any) -> Any:
+def new_ready(net: Net) -> npt.NDArray[np.int32]:
     """The list that ``poll`` and ``flush_dirty`` fill: int64[...], pairs of connection and what happened to it."""
     return np.zeros(2 * (len(net.connections) + 1024), np.int64)
 
 
 @kernel
-def begin(net: Any, listener: int) -> int:
+def begin(net: Net, listener: int) -> int:
     """Create the epoll descriptor and watch the listening socket. Returns 0, or -errno."""
     code = table.open_epoll(net)
     if code < 0:
@@ -71,7 +72,7 @@ def begin(net: Any, listener: int) -> int:
 
 
 @kernel
-def accept(net: Any, listener: int, now: int) -> int:
+def accept(net: Net, listener: int, now: int) -> int:
     """Accept one connection. Returns its position, or -1 when none waits or the table is full."""
     fd = libc.accept4(listener, 0, 0, libc.SOCK_NONBLOCK | libc.SOCK_CLOEXEC)
     if fd < 0:
@@ -93,7 +94,7 @@ def accept(net: Any, listener: int, now: int) -> int:
 
 
 @kernel
-def poll(net: Any, listener: int, ready: Any, timeout_ns: int) -> int:
+def poll(net: Net, listener: int, ready: npt.NDArray[np.int32], timeout_ns: int) -> int:
     """Wait for at most ``timeout_ns``, accept, read and flush. Returns how many entries of ``ready`` are filled.
 
     At most one entry a connection, OPENED ones aside, and room for them is what bounds accepts a call.
@@ -123,7 +124,7 @@ def poll(net: Any, listener: int, ready: Any, timeout_ns: int) -> int:
 
 
 @kernel
-def service(net: Any, connection: int, mask: int, now: int) -> int:
+def service(net: Net, connection: int, mask: int, now: int) -> int:
     """Write and read a connection that epoll reported. Returns RECEIVED, GONE or 0: nothing for the protocol."""
     record = net.connections[connection]
     if record["state"] != OPEN:
@@ -149,14 +150,14 @@ def service(net: Any, connection: int, mask: int, now: int) -> int:
 
 
 @kernel
-def drop(net: Any, connection: int, now: int) -> None:
+def drop(net: Net, connection: int, now: int) -> None:
     """Break a connection, after one try to send what is already written (an error report to the peer)."""
     table.flush(net, connection, now)
     table.disconnect(net, connection)
 
 
 @kernel
-def flush_dirty(net: Any, ready: Any) -> int:
+def flush_dirty(net: Net, ready: npt.NDArray[np.int32]) -> int:
     """Send what was written since the last call. Returns how many entries of ``ready`` it filled.
 
     GONE: the connection broke and is closed. RECEIVED: it had stopped with ``more``, and there is room again.
@@ -188,6 +189,6 @@ def flush_dirty(net: Any, ready: Any) -> int:
 
 
 @kernel
-def stopped(stop: Any) -> bool:
+def stopped(stop: Numbers) -> bool:
     """Whether the flag (int64[1], set by another thread) asks the loop to end."""
     return load(stop, 0) != 0

@@ -11,11 +11,11 @@ import signal
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any
 
 import numpy as np
 
 from kvbench.calibrate.null import network
+from kvbench.jit.records import Numbers
 from kvbench.rt import libc
 from kvbench.rt.atomics import store
 
@@ -25,7 +25,7 @@ PR_SET_PDEATHSIG = 1
 PARENT_CHECK_S = 1.0
 
 
-Serve = Callable[[int, int, Any], int]
+Serve = Callable[[int, int, Numbers], int]
 """Serves a protocol: (listener, most connections, stop flag) -> 0 or -errno."""
 
 

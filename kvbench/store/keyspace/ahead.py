@@ -4,11 +4,11 @@ A key is found through its bucket and then its record, each of which takes longe
 it. So the bucket of the next entry but one is asked for, and the record of the next one.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.entries import PREFIX_BYTES, PUT, kind_of
 from kvbench.store.keyspace import key_hash
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.wire.protobuf import BYTES, next_field
 
 KEY = 1 << 3 | BYTES
@@ -16,7 +16,7 @@ KEY = 1 << 3 | BYTES
 
 
 @kernel
-def look_ahead(store: Any, buf: Any, at: int, end: int) -> None:
+def look_ahead(store: Store, buf: Buffer, at: int, end: int) -> None:
     """``buf[at:end]`` is probably the next entry but one: whatever it is, nothing but memory is touched."""
     state = store.state[0]
     if state["ahead"] != 0:

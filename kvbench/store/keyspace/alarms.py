@@ -1,11 +1,10 @@
 """Alarms that members raised: part of the replicated state, as in etcd."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace.key_values import write_header
-from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM, NONE
+from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM, NONE, Store
 from kvbench.wire.protobuf import read_message, varint_field_bytes, write_length, write_varint_field
 
 BAD_REQUEST = int(StoreError.BAD_REQUEST)
@@ -21,13 +20,13 @@ RESPONSE_BYTES_MAX = 64 + 24 * ALARMS_MAX
 
 
 @kernel
-def has_alarm(store: Any, kind: int) -> bool:
+def has_alarm(store: Store, kind: int) -> bool:
     """Whether any member has raised an alarm of a kind."""
     return bool(store.state[0]["alarms"] >> (kind - 1) & 1)
 
 
 @kernel
-def _find(store: Any, member: int, kind: int) -> int:
+def _find(store: Store, member: int, kind: int) -> int:
     """Place of an alarm, NONE when it is not raised."""
     for place in range(ALARMS_MAX):
         if store.alarms[place]["kind"] == kind and (kind == 0 or store.alarms[place]["member"] == member):
@@ -36,13 +35,13 @@ def _find(store: Any, member: int, kind: int) -> int:
 
 
 @kernel
-def is_raised(store: Any, member: int, kind: int) -> bool:
+def is_raised(store: Store, member: int, kind: int) -> bool:
     """Whether a member, by its id, has raised an alarm of a kind."""
     return _find(store, member, kind) != NONE
 
 
 @kernel
-def raise_alarm(store: Any, member: int, kind: int) -> None:
+def raise_alarm(store: Store, member: int, kind: int) -> None:
     """Note an alarm that is not raised yet."""
     place = _find(store, 0, 0)
     if place != NONE:
@@ -52,7 +51,7 @@ def raise_alarm(store: Any, member: int, kind: int) -> None:
 
 
 @kernel
-def _lift(store: Any, place: int) -> None:
+def _lift(store: Store, place: int) -> None:
     """An alarm is over."""
     store.alarms[place]["kind"] = 0
     bits = 0
@@ -63,13 +62,13 @@ def _lift(store: Any, place: int) -> None:
 
 
 @kernel
-def _write_alarm(out: Any, to: int, member: int, kind: int) -> int:
+def _write_alarm(out: Buffer, to: int, member: int, kind: int) -> int:
     to = write_length(out, to, ALARMS, varint_field_bytes(member) + varint_field_bytes(kind))
     return write_varint_field(out, write_varint_field(out, to, 1, member), 2, kind)
 
 
 @kernel
-def alarm(store: Any, buf: Any, at: int, end: int, out: Any, to: int, limit: int) -> int:
+def alarm(store: Store, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Do the AlarmRequest ``buf[at:end]``. Returns its response's end, NO_ROOM (it is done) or BAD_REQUEST.
 
     The response names what was asked for, raised or lifted; raising again what is raised names it too.

@@ -1,15 +1,14 @@
 """Entries of the log, one after the other: the same bytes in the same order make the same state on every member."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops import entries
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import changes, requests, writes
 from kvbench.store.keyspace.alarms import CORRUPT, NOSPACE, alarm, has_alarm
 from kvbench.store.keyspace.compaction import compact
 from kvbench.store.keyspace.execution import execute
-from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, Store
 from kvbench.store.keyspace.leases import grant, revoke
 from kvbench.wire import etcd_methods
 
@@ -20,7 +19,7 @@ UNIMPLEMENTED = int(StoreError.UNIMPLEMENTED)
 
 
 @kernel
-def apply(store: Any, index: int, buf: Any, at: int, end: int, out: Any, to: int, limit: int) -> int:
+def apply(store: Store, index: int, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Apply the entry ``buf[at:end]`` (prefix and request), which is the log's number ``index``.
 
     Returns the bytes of the response at ``out[to:]`` (0 when ``limit`` leaves no room at all: nobody here waits for
@@ -37,7 +36,7 @@ def apply(store: Any, index: int, buf: Any, at: int, end: int, out: Any, to: int
 
 
 @kernel
-def _apply_kind(store: Any, kind: int, buf: Any, at: int, end: int, out: Any, to: int, limit: int) -> int:
+def _apply_kind(store: Store, kind: int, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Apply the request behind the prefix at ``at``. Returns the response's end or a negative code."""
     start = at + entries.PREFIX_BYTES
     if has_alarm(store, CORRUPT) and kind != entries.ALARM and kind != entries.NOOP:
@@ -64,7 +63,7 @@ def _apply_kind(store: Any, kind: int, buf: Any, at: int, end: int, out: Any, to
 
 
 @kernel
-def _needs_space(store: Any, kind: int, buf: Any, start: int, end: int) -> bool:
+def _needs_space(store: Store, kind: int, buf: Buffer, start: int, end: int) -> bool:
     """Whether an entry is one of those that NOSPACE refuses."""
     if kind == entries.TXN:
         return requests.needs_space(store, etcd_methods.TXN, buf, start, end)

@@ -7,12 +7,11 @@ unit, behind the last one. It is changed at both ends of each free record, so th
 meet; the bits that are left are the ends of what is free.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.bits import bit_length
 from kvbench.rt.buffer import load_le32, store_le32
-from kvbench.store.keyspace.keyspace_records import CLASSES, SMALL_UNITS, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import CLASSES, SMALL_UNITS, UNIT_BYTES, Space
 
 
 @kernel
@@ -34,19 +33,19 @@ def class_units(kind: int) -> int:
 
 
 @kernel
-def allocate(space: Any, area: Any, size: int) -> int:
+def allocate(space: Space, area: Buffer, size: int) -> int:
     """Reference of a new record of ``size`` bytes (1 or more), its content undefined; 0 when there is no room."""
     return _allocate(space, area, size, False)
 
 
 @kernel
-def allocate_far(space: Any, area: Any, size: int) -> int:
+def allocate_far(space: Space, area: Buffer, size: int) -> int:
     """As ``allocate``, of a record with a value: these lie together, so that much is free in one piece once they go."""
     return _allocate(space, area, size, True)
 
 
 @kernel
-def _allocate(space: Any, area: Any, size: int, is_far: bool) -> int:
+def _allocate(space: Space, area: Buffer, size: int, is_far: bool) -> int:
     kind = class_of((size + UNIT_BYTES - 1) >> 2)
     units = class_units(kind)
     reference = int(space["free"][kind])
@@ -72,7 +71,7 @@ def _allocate(space: Any, area: Any, size: int, is_far: bool) -> int:
 
 
 @kernel
-def release(space: Any, area: Any, reference: int, size: int) -> None:
+def release(space: Space, area: Buffer, reference: int, size: int) -> None:
     """Give back a record of ``size`` bytes."""
     kind = class_of((size + UNIT_BYTES - 1) >> 2)
     _keep(space, area, reference, kind)
@@ -82,7 +81,7 @@ def release(space: Any, area: Any, reference: int, size: int) -> None:
 
 
 @kernel
-def room_bytes(space: Any) -> int:
+def room_bytes(space: Space) -> int:
     """Bytes that can surely be had, in records of any sizes (those of over 1 KiB take up to an eighth more).
 
     Free records of fewer than ``large_units`` are left out: what is asked for may be larger.
@@ -91,7 +90,7 @@ def room_bytes(space: Any) -> int:
 
 
 @kernel
-def join_when_due(space: Any, area: Any) -> bool:
+def join_when_due(space: Space, area: Buffer) -> bool:
     """``join`` if a sixteenth was freed since the last time."""
     if space["released_units"] <= space["units"] >> 4:
         return False
@@ -100,7 +99,7 @@ def join_when_due(space: Any, area: Any) -> bool:
 
 
 @kernel
-def join(space: Any, area: Any) -> None:
+def join(space: Space, area: Buffer) -> None:
     """Join free records that touch each other or what is untouched."""
     marks, top, far = int(space["units"]), int(space["top"]), int(space["end"])
     for kind in range(1, CLASSES):
@@ -141,14 +140,14 @@ def join(space: Any, area: Any) -> None:
 
 
 @kernel
-def _flip(area: Any, marks: int, unit: int) -> None:
+def _flip(area: Buffer, marks: int, unit: int) -> None:
     """Change the bit of a unit."""
     at = (marks + (unit >> 5)) * UNIT_BYTES
     store_le32(area, at, load_le32(area, at) ^ 1 << (unit & 31))
 
 
 @kernel
-def _keep(space: Any, area: Any, reference: int, kind: int) -> None:
+def _keep(space: Space, area: Buffer, reference: int, kind: int) -> None:
     """Put a record into its class's list."""
     store_le32(area, reference * UNIT_BYTES, int(space["free"][kind]))
     space["free"][kind] = reference
@@ -159,7 +158,7 @@ def _keep(space: Any, area: Any, reference: int, kind: int) -> None:
 
 
 @kernel
-def _keep_all(space: Any, area: Any, at: int, left: int) -> None:
+def _keep_all(space: Space, area: Buffer, at: int, left: int) -> None:
     """Put ``left`` units from ``at`` on into lists, in pieces as large as classes are."""
     while left > 0:
         piece = min(class_of(left), CLASSES - 1)
@@ -171,7 +170,7 @@ def _keep_all(space: Any, area: Any, at: int, left: int) -> None:
 
 
 @kernel
-def _smallest(space: Any, kind: int) -> int:
+def _smallest(space: Space, kind: int) -> int:
     """The first class from ``kind`` on that has a free record, CLASSES when there is none."""
     while kind < CLASSES and space["free"][kind] == 0:
         kind += 1
@@ -179,7 +178,7 @@ def _smallest(space: Any, kind: int) -> int:
 
 
 @kernel
-def _split(space: Any, area: Any, kind: int, units: int) -> int:
+def _split(space: Space, area: Buffer, kind: int, units: int) -> int:
     """A record cut from a free one that is large enough, the rest of which is kept in pieces; 0 when there is none."""
     found = _smallest(space, kind)
     if found == CLASSES and join_when_due(space, area):

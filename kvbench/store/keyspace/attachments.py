@@ -1,11 +1,9 @@
 """Which keys a lease is attached to: a list of attachments in the arena, each named by its key's newest version."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
-from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, UNIT_BYTES, lease_bucket
+from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, UNIT_BYTES, Store, lease_bucket
 from kvbench.store.keyspace.layout import ATTACHMENT_BYTES, attachment_of, lease_of, set_attachment
 
 KEY, NEXT, BEFORE = 0, 4, 8
@@ -13,7 +11,7 @@ KEY, NEXT, BEFORE = 0, 4, 8
 
 
 @kernel
-def find_lease(store: Any, lease_id: int) -> int:
+def find_lease(store: Store, lease_id: int) -> int:
     """The slot of a lease, NONE when there is no such lease."""
     leases = store.leases
     slot = int(leases[lease_bucket(store, lease_id)]["bucket"]) - 1
@@ -23,7 +21,7 @@ def find_lease(store: Any, lease_id: int) -> int:
 
 
 @kernel
-def attach(store: Any, slot: int, key: int, version: int) -> int:
+def attach(store: Store, slot: int, key: int, version: int) -> int:
     """Tie a key, whose newest version is ``version``, to a lease. Returns 0 or OUT_OF_MEMORY."""
     arena, lease = store.arena, store.leases[slot]
     attachment = allocate(store.spaces[0], arena, ATTACHMENT_BYTES)
@@ -43,7 +41,7 @@ def attach(store: Any, slot: int, key: int, version: int) -> int:
 
 
 @kernel
-def detach(store: Any, version: int) -> None:
+def detach(store: Store, version: int) -> None:
     """A version with a lease is a key's newest no longer: untie the key."""
     arena = store.arena
     attachment = attachment_of(arena, version)
@@ -64,12 +62,12 @@ def detach(store: Any, version: int) -> None:
 
 
 @kernel
-def attached_key(store: Any, attachment: int) -> int:
+def attached_key(store: Store, attachment: int) -> int:
     """The key of an attachment."""
     return load_le32(store.arena, attachment * UNIT_BYTES + KEY)
 
 
 @kernel
-def next_attachment(store: Any, attachment: int) -> int:
+def next_attachment(store: Store, attachment: int) -> int:
     """The one behind it in its lease's list, 0: none."""
     return load_le32(store.arena, attachment * UNIT_BYTES + NEXT)

@@ -1,13 +1,12 @@
 """One change of one key: a new version of it, or its deletion, with all that hangs on it."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import history, key_hash, tree, watch_subjects
 from kvbench.store.keyspace.arena import allocate, allocate_far, join_when_due, release, room_bytes
 from kvbench.store.keyspace.attachments import attach, detach
-from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, UNIT_BYTES, Store
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -37,13 +36,13 @@ a lease's id) 64, and TOMBSTONE_BYTES when the key is deleted."""
 
 
 @kernel
-def find_key(store: Any, buf: Any, at: int, size: int) -> int:
+def find_key(store: Store, buf: Buffer, at: int, size: int) -> int:
     """The key ``buf[at : at + size]``, deleted or not; 0 when there is no record of it."""
     return key_hash.find(store, key_hash.hash_key(store, buf, at, size), buf, at, size)
 
 
 @kernel
-def find_or_make_key(store: Any, buf: Any, at: int, size: int) -> int:
+def find_or_make_key(store: Store, buf: Buffer, at: int, size: int) -> int:
     """The key ``buf[at : at + size]``, new if it has to be; 0 when there is no room for it."""
     code = key_hash.hash_key(store, buf, at, size)
     key = key_hash.find(store, code, buf, at, size)
@@ -61,27 +60,27 @@ def find_or_make_key(store: Any, buf: Any, at: int, size: int) -> int:
 
 
 @kernel
-def has_room(store: Any, size: int) -> bool:
+def has_room(store: Store, size: int) -> bool:
     """Whether changes of ``size`` bytes of keys and values in one are sure to find room."""
     return _has_bytes(store, size + (size >> 3) + SPARE_BYTES)
 
 
 @kernel
-def _has_bytes(store: Any, size: int) -> bool:
+def _has_bytes(store: Store, size: int) -> bool:
     """Whether there is room for so many bytes, after joining what is free if need be."""
     space = store.spaces[0]
     return room_bytes(space) >= size or (join_when_due(space, store.arena) and room_bytes(space) >= size)
 
 
 @kernel
-def may_copy(store: Any, copies: int) -> bool:
+def may_copy(store: Store, copies: int) -> bool:
     """Whether ``copies`` puts with ignore_value, each copying the old value, may be in flight at once."""
     size = int(store.state[0]["value_bytes_max"])
     return 2 * copies * (size + (size >> 3)) <= GROWTH * int(store.state[0]["flight_bytes"])
 
 
 @kernel
-def is_short(store: Any, times: int) -> bool:
+def is_short(store: Store, times: int) -> bool:
     """Whether memory may not suffice for ``times`` the writes in flight plus a delete of every key."""
     state = store.state[0]
     deletions = int(state["keys"]) * TOMBSTONE_BYTES + SPARE_BYTES
@@ -90,7 +89,7 @@ def is_short(store: Any, times: int) -> bool:
 
 
 @kernel
-def put(store: Any, key: int, source: Any, value_at: int, value_bytes: int, slot: int) -> int:
+def put(store: Store, key: int, source: Buffer, value_at: int, value_bytes: int, slot: int) -> int:
     """Give a key a new value, of the lease in ``slot`` (NONE: no lease). Returns 0 or OUT_OF_MEMORY.
 
     The value may lie in the arena itself.
@@ -120,7 +119,7 @@ def put(store: Any, key: int, source: Any, value_at: int, value_bytes: int, slot
 
 
 @kernel
-def delete(store: Any, key: int) -> int:
+def delete(store: Store, key: int) -> int:
     """Delete a key that exists. Returns 0 or OUT_OF_MEMORY."""
     state, arena = store.state[0], store.arena
     previous = newest_of(arena, key)
@@ -133,7 +132,7 @@ def delete(store: Any, key: int) -> int:
 
 
 @kernel
-def publish(store: Any, key: int, version: int, slot: int, is_change: bool) -> int:
+def publish(store: Store, key: int, version: int, slot: int, is_change: bool) -> int:
     """Make a version the newest of its key, attached to a lease, known to history. Returns 0 or OUT_OF_MEMORY."""
     state, arena = store.state[0], store.arena
     previous = newest_of(arena, key)
@@ -158,7 +157,7 @@ def publish(store: Any, key: int, version: int, slot: int, is_change: bool) -> i
 
 
 @kernel
-def forget_key(store: Any, key: int) -> None:
+def forget_key(store: Store, key: int) -> None:
     """A deleted key of which no version is left but the deletion: no trace remains."""
     arena, space = store.arena, store.spaces[0]
     at, size = key_at(arena, key), key_bytes(arena, key)
@@ -169,7 +168,7 @@ def forget_key(store: Any, key: int) -> None:
 
 
 @kernel
-def end_entry(store: Any) -> None:
+def end_entry(store: Store) -> None:
     """All changes of an entry are made: they become the next revision."""
     state = store.state[0]
     if state["changes"] > 0:
@@ -180,7 +179,7 @@ def end_entry(store: Any) -> None:
 
 
 @kernel
-def count_bytes(store: Any) -> None:
+def count_bytes(store: Store) -> None:
     """Say how much of the arena is in use.
 
     Free records that the system had the memory of are taken for the last to be used again.

@@ -5,14 +5,13 @@ a deletion below the floor that is still its key's newest version goes with the 
 stays in history, as etcd keeps it (a watch may begin there).
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import changes, history, watchers
 from kvbench.store.keyspace.arena import release
 from kvbench.store.keyspace.key_values import header_bytes, write_header
-from kvbench.store.keyspace.keyspace_records import NO_ROOM
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, Store
 from kvbench.store.keyspace.layout import (
     cut_previous,
     is_tombstone,
@@ -31,7 +30,7 @@ FUTURE_REVISION = int(StoreError.FUTURE_REVISION)
 
 
 @kernel
-def compact(store: Any, buf: Any, at: int, end: int, out: Any, to: int, limit: int) -> int:
+def compact(store: Store, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Do the CompactionRequest ``buf[at:end]``. Returns its response's end, NO_ROOM (it is done) or a StoreError."""
     state = store.state[0]
     if read_message(buf, at, end, COMPACT_NUMBERS, 0, state["fields"]) < 0:
@@ -48,14 +47,14 @@ def compact(store: Any, buf: Any, at: int, end: int, out: Any, to: int, limit: i
 
 
 @kernel
-def is_waiting(store: Any) -> bool:
+def is_waiting(store: Store) -> bool:
     """Whether somebody needs versions below the floor: a snapshot, a hash, a watcher that was not asked yet."""
     state = store.state[0]
     return bool(state["pins"] > 0) or watchers.is_any_waiting_for(store, int(state["compacted"]))
 
 
 @kernel
-def is_behind(store: Any) -> bool:
+def is_behind(store: Store) -> bool:
     """Whether changes below the floor still take room."""
     state = store.state[0]
     first = int(state["first"])
@@ -63,7 +62,7 @@ def is_behind(store: Any) -> bool:
 
 
 @kernel
-def compact_some(store: Any, records: int) -> int:
+def compact_some(store: Store, records: int) -> int:
     """Look at up to ``records`` changes below the floor and free what they made superfluous. 1: there is more to do."""
     state, arena = store.state[0], store.arena
     floor = int(state["compacted"])
@@ -91,7 +90,7 @@ def compact_some(store: Any, records: int) -> int:
 
 
 @kernel
-def _free_previous(store: Any, version: int, floor: int) -> None:
+def _free_previous(store: Store, version: int, floor: int) -> None:
     """Free the version before one, if it lies below the floor."""
     arena = store.arena
     previous = previous_of(arena, version)

@@ -4,14 +4,13 @@ A response's length stands before it but is known only behind it: each is writte
 when its length is known.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare, copy
 from kvbench.store.keyspace import queries, writes
 from kvbench.store.keyspace.key_values import write_header
-from kvbench.store.keyspace.keyspace_records import HEADER_BYTES_MAX, NO_ROOM
+from kvbench.store.keyspace.keyspace_records import HEADER_BYTES_MAX, NO_ROOM, Store, TxnOp
 from kvbench.store.keyspace.layout import create_of, lease_of, mod_of, number_of, reference_at, value_at, value_bytes
 from kvbench.store.keyspace.transactions import OP_COMPARE, flatten
 from kvbench.wire.etcd_requests import (
@@ -58,7 +57,7 @@ RANGE_END = 64
 
 
 @kernel
-def execute(store: Any, buf: Any, at: int, end: int, out: Any, to: int, limit: int, only_read: bool) -> int:
+def execute(store: Store, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int, only_read: bool) -> int:
     """Do the TxnRequest ``buf[at:end]``. Returns its response's end, a StoreError, NO_ROOM or OUT_OF_MEMORY.
 
     With NO_ROOM all writes are done: answers that take no room, and ranges that would take too long, are left out.
@@ -84,7 +83,7 @@ def execute(store: Any, buf: Any, at: int, end: int, out: Any, to: int, limit: i
 
 
 @kernel
-def _decide(store: Any, buf: Any, count: int) -> int:
+def _decide(store: Store, buf: Buffer, count: int) -> int:
     """Evaluate the comparisons that matter, and mark the operations to be done. Returns 0 or TOO_MANY_OPERATIONS."""
     ops = store.ops
     ops[0]["active"] = 1
@@ -107,13 +106,13 @@ def _decide(store: Any, buf: Any, count: int) -> int:
 
 
 @kernel
-def has_walked_enough(store: Any) -> bool:
+def has_walked_enough(store: Store) -> bool:
     """Whether the transaction's ranges went through so many keys that no further one may be begun."""
     return bool(store.state[0]["walked"] > store.state[0]["walk_max"])
 
 
 @kernel
-def _holds(store: Any, buf: Any, at: int, end: int) -> bool:
+def _holds(store: Store, buf: Buffer, at: int, end: int) -> bool:
     """Whether the Compare ``buf[at:end]`` is true: of its key, or of every key in its range."""
     state, fields, query = store.state[0], store.state[0]["fields"], store.query[0]
     if read_message(buf, at, end, COMPARE_NUMBERS, COMPARE_BYTES, fields) < 0:
@@ -150,7 +149,7 @@ def _compare_numbers(left: int, right: int) -> int:
 
 
 @kernel
-def _order(arena: Any, version: int, target: int, operand: int, buf: Any, value_from: int, value_end: int) -> int:
+def _order(arena: Buffer, version: int, target: int, operand: int, buf: Buffer, value_from: int, value_end: int) -> int:
     """-1, 0 or 1: a version's part named by ``target`` against the operand; an unknown target is equal to anything."""
     if target == BY_VALUE:
         size = value_bytes(arena, version)
@@ -179,7 +178,7 @@ def _satisfies(result: int, order: int) -> bool:
 
 
 @kernel
-def _check(store: Any, buf: Any, count: int) -> int:
+def _check(store: Store, buf: Buffer, count: int) -> int:
     """0, or why one of the operations to be done cannot be, judged by the state before the transaction.
 
     Ranges to be deleted are gone through here, too: whether that is too much must be known before anything is done.
@@ -211,7 +210,7 @@ def _check(store: Any, buf: Any, count: int) -> int:
 
 
 @kernel
-def _perform(store: Any, buf: Any, count: int, out: Any, to: int, limit: int, only_read: bool) -> int:
+def _perform(store: Store, buf: Buffer, count: int, out: Buffer, to: int, limit: int, only_read: bool) -> int:
     """Do the operations marked, and write their responses to ``out[to:]``. Returns the end or a negative code."""
     ops = store.ops
     fits = to <= limit
@@ -252,7 +251,7 @@ def _perform(store: Any, buf: Any, count: int, out: Any, to: int, limit: int, on
 
 
 @kernel
-def _perform_one(store: Any, buf: Any, op: Any, out: Any, to: int, limit: int) -> int:
+def _perform_one(store: Store, buf: Buffer, op: TxnOp, out: Buffer, to: int, limit: int) -> int:
     """Do one operation. Returns its response's end, NO_ROOM (it is done) or a negative code."""
     at, end = int(op["at"]), int(op["end"])
     if op["kind"] == OP_PUT:
@@ -270,7 +269,7 @@ def _perform_one(store: Any, buf: Any, op: Any, out: Any, to: int, limit: int) -
 
 
 @kernel
-def _close(out: Any, at: int, end: int, kind: int) -> int:
+def _close(out: Buffer, at: int, end: int, kind: int) -> int:
     """A response of ``kind`` lies at ``at`` + GAP_BYTES up to ``end``: put its tags and lengths before it."""
     start = at + GAP_BYTES
     size = end - start

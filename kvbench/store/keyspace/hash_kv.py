@@ -4,13 +4,13 @@ Keys come in order, the versions of each from the newest to the oldest; of those
 only what is to be kept counts. The number is this store's own, not etcd's.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.hash import hash_bytes
 from kvbench.rt.rng import mix
 from kvbench.store.keyspace import tree
+from kvbench.store.keyspace.keyspace_records import Store, StoreState
 from kvbench.store.keyspace.layout import (
     create_of,
     is_tombstone,
@@ -31,7 +31,7 @@ FUTURE_REVISION = int(StoreError.FUTURE_REVISION)
 
 
 @kernel
-def hash_begin(store: Any, revision: int) -> int:
+def hash_begin(store: Store, revision: int) -> int:
     """Begin with what there is at a revision, 0 or less: now. Returns 0, COMPACTED or FUTURE_REVISION."""
     state = store.state[0]
     if revision > state["revision"]:
@@ -51,7 +51,7 @@ def hash_begin(store: Any, revision: int) -> int:
 
 
 @kernel
-def hash_some(store: Any, records: int) -> int:
+def hash_some(store: Store, records: int) -> int:
     """Go on with up to ``records`` keys and versions. 1: there is more to do; 0: ``hash`` (32 bits) is complete."""
     state, arena = store.state[0], store.arena
     if state["hash_running"] == 0:
@@ -80,7 +80,7 @@ def hash_some(store: Any, records: int) -> int:
 
 
 @kernel
-def _add_version(state: Any, arena: Any, key: int, version: int) -> int:
+def _add_version(state: StoreState, arena: Buffer, key: int, version: int) -> int:
     """Take in a version if it counts. Returns the version of this key to go on with, 0: no more of them count."""
     mod, floor = mod_of(arena, version), int(state["hash_compacted"])
     if mod > state["hash_revision"]:

@@ -3,12 +3,10 @@
 It lies in blocks of HISTORY_BLOCK_ENTRIES references in the arena; a ring holds the blocks' places.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
-from kvbench.store.keyspace.keyspace_records import HISTORY_BLOCK_ENTRIES, OUT_OF_MEMORY, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import HISTORY_BLOCK_ENTRIES, OUT_OF_MEMORY, UNIT_BYTES, Store
 from kvbench.store.keyspace.layout import mod_of, reference_at
 
 BLOCK_BYTES = HISTORY_BLOCK_ENTRIES * UNIT_BYTES
@@ -17,7 +15,7 @@ WITHIN = HISTORY_BLOCK_ENTRIES - 1
 
 
 @kernel
-def append(store: Any, version: int) -> int:
+def append(store: Store, version: int) -> int:
     """Add the newest change. Returns 0 or OUT_OF_MEMORY."""
     state = store.state[0]
     number = int(state["end"])
@@ -33,14 +31,14 @@ def append(store: Any, version: int) -> int:
 
 
 @kernel
-def change_at(store: Any, number: int) -> int:
+def change_at(store: Store, number: int) -> int:
     """The version that change ``number`` (first <= number < end) made."""
     block = reference_at(store.history, (number >> BLOCK_BITS) & len(store.history) - 1)
     return load_le32(store.arena, (block + (number & WITHIN)) * UNIT_BYTES)
 
 
 @kernel
-def drop_first(store: Any) -> None:
+def drop_first(store: Store) -> None:
     """Forget the oldest change."""
     state = store.state[0]
     number = int(state["first"]) + 1
@@ -51,7 +49,7 @@ def drop_first(store: Any) -> None:
 
 
 @kernel
-def find_revision(store: Any, revision: int) -> int:
+def find_revision(store: Store, revision: int) -> int:
     """Number of the first change of ``revision`` or later; ``end`` when there is none."""
     low, high = int(store.state[0]["first"]), int(store.state[0]["end"])
     while low < high:

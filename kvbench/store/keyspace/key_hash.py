@@ -4,12 +4,11 @@ A bucket is a list of keys through their records. With N buckets at the beginnin
 is divided in two whenever there are more keys than buckets; after N splits the next round begins with 2 N.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import load_le32, prefetch, store_le32
 from kvbench.rt.hash import hash_bytes
-from kvbench.store.keyspace.keyspace_records import UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import UNIT_BYTES, Store, StoreState
 from kvbench.store.keyspace.layout import is_key, key_at, key_bytes, reference_at
 
 NEXT = 4
@@ -21,20 +20,20 @@ SPLITS_AHEAD = 4
 
 
 @kernel
-def hash_key(store: Any, buf: Any, at: int, size: int) -> int:
+def hash_key(store: Store, buf: Buffer, at: int, size: int) -> int:
     """The hash of a key's bytes."""
     return hash_bytes(buf, at, size, int(store.state[0]["seed"]))
 
 
 @kernel
-def _bucket_of(state: Any, code: int) -> int:
+def _bucket_of(state: StoreState, code: int) -> int:
     buckets = int(state["level_buckets"])
     bucket = code & buckets - 1
     return bucket if bucket >= state["split"] else code & 2 * buckets - 1
 
 
 @kernel
-def find(store: Any, code: int, buf: Any, at: int, size: int) -> int:
+def find(store: Store, code: int, buf: Buffer, at: int, size: int) -> int:
     """The key ``buf[at : at + size]`` whose hash is ``code``, 0 when there is none."""
     arena = store.arena
     key = reference_at(store.buckets, _bucket_of(store.state[0], code))
@@ -44,19 +43,19 @@ def find(store: Any, code: int, buf: Any, at: int, size: int) -> int:
 
 
 @kernel
-def approach(store: Any, code: int) -> None:
+def approach(store: Store, code: int) -> None:
     """Have the bucket that ``find`` will look at brought near."""
     prefetch(store.buckets, _bucket_of(store.state[0], code))
 
 
 @kernel
-def approach_key(store: Any, code: int) -> None:
+def approach_key(store: Store, code: int) -> None:
     """Have the first key of that bucket, which should be near by now, brought near too."""
     prefetch(store.arena, reference_at(store.buckets, _bucket_of(store.state[0], code)) * UNIT_BYTES)
 
 
 @kernel
-def insert(store: Any, code: int, key: int) -> None:
+def insert(store: Store, code: int, key: int) -> None:
     """Add a key that is not there yet."""
     state, arena, buckets = store.state[0], store.arena, store.buckets
     bucket = _bucket_of(state, code)
@@ -69,7 +68,7 @@ def insert(store: Any, code: int, key: int) -> None:
 
 
 @kernel
-def _split(store: Any) -> None:
+def _split(store: Store) -> None:
     """Divide the next bucket."""
     state, arena, buckets = store.state[0], store.arena, store.buckets
     low = int(state["split"])
@@ -96,7 +95,7 @@ def _split(store: Any) -> None:
 
 
 @kernel
-def remove(store: Any, code: int, key: int) -> None:
+def remove(store: Store, code: int, key: int) -> None:
     """Take out a key that is there. Buckets are not joined again."""
     state, arena, buckets = store.state[0], store.arena, store.buckets
     bucket = _bucket_of(state, code)

@@ -1,9 +1,9 @@
 """What versions say to clients: the headers and KeyValue messages of responses, byte for byte as etcd writes them."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -38,7 +38,7 @@ KEYS_ONLY, KEYS_AND_LEASES = 1, 2
 
 
 @kernel
-def header_bytes(store: Any, revision: int) -> int:
+def header_bytes(store: Store, revision: int) -> int:
     """Length of a response's header with its tag."""
     state = store.state[0]
     size = int(state["header_bytes"]) + varint_field_bytes(revision) + varint_field_bytes(int(state["raft_term"]))
@@ -46,7 +46,7 @@ def header_bytes(store: Any, revision: int) -> int:
 
 
 @kernel
-def write_header(store: Any, out: Any, to: int, revision: int) -> int:
+def write_header(store: Store, out: Buffer, to: int, revision: int) -> int:
     """A response's header: this member, its cluster and term, and a revision."""
     state = store.state[0]
     fixed, term = int(state["header_bytes"]), int(state["raft_term"])
@@ -57,14 +57,14 @@ def write_header(store: Any, out: Any, to: int, revision: int) -> int:
 
 
 @kernel
-def write_inner_header(out: Any, to: int, revision: int) -> int:
+def write_inner_header(out: Buffer, to: int, revision: int) -> int:
     """The header of a response within a transaction's: a revision alone."""
     to = write_length(out, to, HEADER, varint_field_bytes(revision))
     return write_varint_field(out, to, 3, revision)
 
 
 @kernel
-def visible(store: Any, key: int, revision: int) -> int:
+def visible(store: Store, key: int, revision: int) -> int:
     """The version of a key that a read at a revision sees, 0 when it sees none. ``revision`` is not compacted.
 
     ``walked`` of the state grows by the newer ones, which every member still has.
@@ -82,7 +82,7 @@ def visible(store: Any, key: int, revision: int) -> int:
 
 
 @kernel
-def key_value_bytes(arena: Any, version: int, keys_only: int) -> int:
+def key_value_bytes(arena: Buffer, version: int, keys_only: int) -> int:
     """Length of the KeyValue of a version that is no deletion, whole or as KEYS_ONLY or KEYS_AND_LEASES say."""
     flags = flags_of(arena, version)
     mod = varint_field_bytes(mod_of(arena, version))
@@ -99,7 +99,7 @@ def key_value_bytes(arena: Any, version: int, keys_only: int) -> int:
 
 
 @kernel
-def write_key_value(arena: Any, version: int, keys_only: int, out: Any, to: int) -> int:
+def write_key_value(arena: Buffer, version: int, keys_only: int, out: Buffer, to: int) -> int:
     """The KeyValue of a version that is no deletion, as ``key_value_bytes`` has measured it."""
     key = key_of(arena, version)
     to = write_bytes_field(out, to, 1, arena, key_at(arena, key), key_bytes(arena, key))

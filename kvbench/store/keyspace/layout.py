@@ -11,11 +11,11 @@ value of LONG_VALUE or more. Then the value.
 An *attachment* ties a key to its lease: key u32, next u32, previous u32.
 """
 
-from typing import Any
-
 import numpy as np
+import numpy.typing as npt
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import compare, equal, load_le32, load_le64, store_le32, store_le64
 
 LONG_KEY = 0x3FFF
@@ -35,13 +35,13 @@ ATTACHMENT_BYTES = 12
 
 
 @kernel
-def reference_at(references: Any, position: int) -> int:
+def reference_at(references: npt.NDArray[np.uint32], position: int) -> int:
     """An element of an array of uint32, as int64."""
     return np.int64(references[position])  # type: ignore[return-value]
 
 
 @kernel
-def load_le16(array: Any, at: int) -> int:
+def load_le16(array: Buffer, at: int) -> int:
     """Little-endian uint16 as int64."""
     return np.int64(array[at]) | np.int64(array[at + 1]) << 8  # type: ignore[return-value]
 
@@ -56,7 +56,7 @@ def key_record_bytes(size: int) -> int:
 
 
 @kernel
-def write_key_head(arena: Any, key: int, size: int) -> None:
+def write_key_head(arena: Buffer, key: int, size: int) -> None:
     """Fill a new key record but for the key's bytes: no version, no next one."""
     place = key * 4
     store_le64(arena, place, 0)
@@ -70,27 +70,27 @@ def write_key_head(arena: Any, key: int, size: int) -> None:
 
 
 @kernel
-def key_bytes(arena: Any, key: int) -> int:
+def key_bytes(arena: Buffer, key: int) -> int:
     """Length of a key."""
     size = load_le16(arena, key * 4 + 8) & LONG_KEY
     return size if size < LONG_KEY else load_le32(arena, key * 4 + KEY_HEAD_BYTES)
 
 
 @kernel
-def key_at(arena: Any, key: int) -> int:
+def key_at(arena: Buffer, key: int) -> int:
     """Where a key's bytes begin."""
     at = key * 4 + KEY_HEAD_BYTES
     return at if load_le16(arena, key * 4 + 8) & LONG_KEY != LONG_KEY else at + 4
 
 
 @kernel
-def is_key(arena: Any, key: int, buf: Any, at: int, size: int) -> bool:
+def is_key(arena: Buffer, key: int, buf: Buffer, at: int, size: int) -> bool:
     """Whether a key is ``buf[at : at + size]``."""
     return key_bytes(arena, key) == size and equal(arena, key_at(arena, key), buf, at, size)
 
 
 @kernel
-def compare_behind(arena: Any, key: int, buf: Any, at: int, size: int, same: int) -> tuple[int, int]:
+def compare_behind(arena: Buffer, key: int, buf: Buffer, at: int, size: int, same: int) -> tuple[int, int]:
     """(-1, 0 or 1 as ``buf[at : at + size]`` is before, at or behind a key; bytes that are equal, in steps of 8).
 
     The first ``same`` bytes are known to be equal.
@@ -102,19 +102,19 @@ def compare_behind(arena: Any, key: int, buf: Any, at: int, size: int, same: int
 
 
 @kernel
-def newest_of(arena: Any, key: int) -> int:
+def newest_of(arena: Buffer, key: int) -> int:
     """The newest version of a key."""
     return load_le32(arena, key * 4)
 
 
 @kernel
-def is_deleted(arena: Any, key: int) -> bool:
+def is_deleted(arena: Buffer, key: int) -> bool:
     """Whether a key's newest version is a deletion."""
     return (int(arena[key * 4 + 9]) & DELETED >> 8) != 0
 
 
 @kernel
-def set_newest(arena: Any, key: int, version: int, deleted: bool) -> None:
+def set_newest(arena: Buffer, key: int, version: int, deleted: bool) -> None:
     """Give a key its newest version."""
     store_le32(arena, key * 4, version)
     byte = int(arena[key * 4 + 9]) & ~(DELETED >> 8)
@@ -146,50 +146,50 @@ def _value_offset(flags: int) -> int:
 
 
 @kernel
-def flags_of(arena: Any, version: int) -> int:
+def flags_of(arena: Buffer, version: int) -> int:
     """A version's flags; the low 11 bits are no flags."""
     return load_le16(arena, version * 4 + 4)
 
 
 @kernel
-def mod_of(arena: Any, version: int) -> int:
+def mod_of(arena: Buffer, version: int) -> int:
     """The mod revision."""
     return load_le64(arena, version * 4 + 4) >> 16
 
 
 @kernel
-def key_of(arena: Any, version: int) -> int:
+def key_of(arena: Buffer, version: int) -> int:
     """The key that it is a version of."""
     return load_le32(arena, version * 4)
 
 
 @kernel
-def is_tombstone(arena: Any, version: int) -> bool:
+def is_tombstone(arena: Buffer, version: int) -> bool:
     """Whether this is a deletion."""
     return flags_of(arena, version) & TOMBSTONE != 0
 
 
 @kernel
-def previous_of(arena: Any, version: int) -> int:
+def previous_of(arena: Buffer, version: int) -> int:
     """The version before, 0 when there is none (any more)."""
     return load_le32(arena, version * 4 + VERSION_HEAD_BYTES) if flags_of(arena, version) & PREVIOUS else 0
 
 
 @kernel
-def cut_previous(arena: Any, version: int) -> None:
+def cut_previous(arena: Buffer, version: int) -> None:
     """Forget the version before."""
     if flags_of(arena, version) & PREVIOUS:
         store_le32(arena, version * 4 + VERSION_HEAD_BYTES, 0)
 
 
 @kernel
-def _counts_at(arena: Any, version: int, flags: int) -> int:
+def _counts_at(arena: Buffer, version: int, flags: int) -> int:
     """Where create revision and version number are."""
     return version * 4 + VERSION_HEAD_BYTES + (4 if flags & PREVIOUS else 0)
 
 
 @kernel
-def create_of(arena: Any, version: int) -> int:
+def create_of(arena: Buffer, version: int) -> int:
     """The create revision."""
     flags = flags_of(arena, version)
     if not flags & COUNTED:
@@ -198,7 +198,7 @@ def create_of(arena: Any, version: int) -> int:
 
 
 @kernel
-def number_of(arena: Any, version: int) -> int:
+def number_of(arena: Buffer, version: int) -> int:
     """The version number: how often the key was put since it was created."""
     flags = flags_of(arena, version)
     if not flags & COUNTED:
@@ -207,33 +207,33 @@ def number_of(arena: Any, version: int) -> int:
 
 
 @kernel
-def _lease_at(arena: Any, version: int, flags: int) -> int:
+def _lease_at(arena: Buffer, version: int, flags: int) -> int:
     """Where lease id and attachment are."""
     return _counts_at(arena, version, flags) + (12 if flags & COUNTED else 0)
 
 
 @kernel
-def lease_of(arena: Any, version: int) -> int:
+def lease_of(arena: Buffer, version: int) -> int:
     """The lease's id, 0: none."""
     flags = flags_of(arena, version)
     return load_le64(arena, _lease_at(arena, version, flags)) if flags & LEASED else 0
 
 
 @kernel
-def attachment_of(arena: Any, version: int) -> int:
+def attachment_of(arena: Buffer, version: int) -> int:
     """The attachment of a version with a lease, 0 when it is not a key's newest version (any more)."""
     flags = flags_of(arena, version)
     return load_le32(arena, _lease_at(arena, version, flags) + 8) if flags & LEASED else 0
 
 
 @kernel
-def set_attachment(arena: Any, version: int, attachment: int) -> None:
+def set_attachment(arena: Buffer, version: int, attachment: int) -> None:
     """Note the attachment of a version with a lease."""
     store_le32(arena, _lease_at(arena, version, flags_of(arena, version)) + 8, attachment)
 
 
 @kernel
-def value_bytes(arena: Any, version: int) -> int:
+def value_bytes(arena: Buffer, version: int) -> int:
     """Length of the value."""
     flags = flags_of(arena, version)
     if flags & LONG:
@@ -242,20 +242,20 @@ def value_bytes(arena: Any, version: int) -> int:
 
 
 @kernel
-def value_at(arena: Any, version: int) -> int:
+def value_at(arena: Buffer, version: int) -> int:
     """Where the value begins."""
     return version * 4 + _value_offset(flags_of(arena, version))
 
 
 @kernel
-def record_bytes(arena: Any, version: int) -> int:
+def record_bytes(arena: Buffer, version: int) -> int:
     """Length of a version's record."""
     return _value_offset(flags_of(arena, version)) + value_bytes(arena, version)
 
 
 @kernel
 def write_version_head(
-    arena: Any,
+    arena: Buffer,
     version: int,
     key: int,
     mod: int,

@@ -1,14 +1,13 @@
 """Leases: granting, revoking, and what there is to say of them. When one is due is not known here."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops import entries
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import changes, sorting
 from kvbench.store.keyspace.attachments import attached_key, find_lease, next_attachment
 from kvbench.store.keyspace.key_values import header_bytes, write_header
-from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, OUT_OF_MEMORY, lease_bucket
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, OUT_OF_MEMORY, Store, lease_bucket
 from kvbench.store.keyspace.layout import key_at, key_bytes, reference_at
 from kvbench.wire import etcd_methods
 from kvbench.wire.etcd_requests import LEASE_NUMBERS
@@ -37,13 +36,13 @@ LEASES = 2
 
 
 @kernel
-def find(store: Any, lease_id: int) -> int:
+def find(store: Store, lease_id: int) -> int:
     """The slot of a lease, NONE when there is no such lease."""
     return find_lease(store, lease_id)
 
 
 @kernel
-def lease_id_of(store: Any, method: int, buf: Any, at: int, end: int) -> int:
+def lease_id_of(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
     """The lease that a request about one names, 0: none (or the request is no message)."""
     fields = store.state[0]["fields"]
     if read_message(buf, at, end, LEASE_NUMBERS, 0, fields) < 0:
@@ -52,7 +51,7 @@ def lease_id_of(store: Any, method: int, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def grant(store: Any, buf: Any, at: int, start: int, end: int, out: Any, to: int, limit: int) -> int:
+def grant(store: Store, buf: Buffer, at: int, start: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Do the LeaseGrantRequest ``buf[start:end]`` of the entry at ``at``. Returns its response's end or a code."""
     state, fields = store.state[0], store.state[0]["fields"]
     if read_message(buf, start, end, LEASE_NUMBERS, 0, fields) < 0:
@@ -79,7 +78,7 @@ def grant(store: Any, buf: Any, at: int, start: int, end: int, out: Any, to: int
 
 
 @kernel
-def add_lease(store: Any, lease_id: int, ttl_s: int) -> int:
+def add_lease(store: Store, lease_id: int, ttl_s: int) -> int:
     """Enter a lease that is not there. Returns its slot, NONE when the table is full."""
     state, leases = store.state[0], store.leases
     slot = int(state["lease_free"])
@@ -103,7 +102,7 @@ def add_lease(store: Any, lease_id: int, ttl_s: int) -> int:
 
 
 @kernel
-def _remove_lease(store: Any, slot: int) -> None:
+def _remove_lease(store: Store, slot: int) -> None:
     """Take out a lease that no key is attached to."""
     state, leases = store.state[0], store.leases
     head = leases[lease_bucket(store, int(leases[slot]["id"]))]
@@ -121,7 +120,7 @@ def _remove_lease(store: Any, slot: int) -> None:
 
 
 @kernel
-def _list_keys(store: Any, slot: int) -> int:
+def _list_keys(store: Store, slot: int) -> int:
     """Put the keys of a lease into ``found``, in order. Returns their number."""
     attachment = int(store.leases[slot]["first"])
     count = 0
@@ -134,7 +133,7 @@ def _list_keys(store: Any, slot: int) -> int:
 
 
 @kernel
-def revoke(store: Any, buf: Any, start: int, end: int, out: Any, to: int, limit: int) -> int:
+def revoke(store: Store, buf: Buffer, start: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Do the LeaseRevokeRequest ``buf[start:end]``: all its keys go at once. Returns its response's end or a code."""
     state = store.state[0]
     if read_message(buf, start, end, LEASE_NUMBERS, 0, state["fields"]) < 0:
@@ -156,7 +155,9 @@ def revoke(store: Any, buf: Any, start: int, end: int, out: Any, to: int, limit:
 
 
 @kernel
-def time_to_live(store: Any, buf: Any, at: int, end: int, remaining_s: int, out: Any, to: int, limit: int) -> int:
+def time_to_live(
+    store: Store, buf: Buffer, at: int, end: int, remaining_s: int, out: Buffer, to: int, limit: int
+) -> int:
     """Answer the LeaseTimeToLiveRequest ``buf[at:end]``; a lease that is there has ``remaining_s`` to live.
 
     Returns the bytes of the response, BAD_REQUEST or NO_ROOM.
@@ -187,7 +188,7 @@ def time_to_live(store: Any, buf: Any, at: int, end: int, remaining_s: int, out:
 
 
 @kernel
-def list_slots(store: Any) -> int:
+def list_slots(store: Store) -> int:
     """Put the slots of all leases into ``found``. Returns their number."""
     count = 0
     for slot in range(store.state[0]["lease_top"]):
@@ -198,7 +199,7 @@ def list_slots(store: Any) -> int:
 
 
 @kernel
-def lease_list(store: Any, count: int, out: Any, to: int, limit: int) -> int:
+def lease_list(store: Store, count: int, out: Buffer, to: int, limit: int) -> int:
     """Write a LeaseLeasesResponse of the ``count`` slots in ``found``. Returns its bytes or NO_ROOM."""
     state, leases = store.state[0], store.leases
     size = RESPONSE_BYTES_MAX
@@ -217,7 +218,7 @@ def lease_list(store: Any, count: int, out: Any, to: int, limit: int) -> int:
 
 
 @kernel
-def write_keep_alive(store: Any, lease_id: int, ttl_s: int, out: Any, to: int) -> int:
+def write_keep_alive(store: Store, lease_id: int, ttl_s: int, out: Buffer, to: int) -> int:
     """A LeaseKeepAliveResponse (at most RESPONSE_BYTES_MAX); ttl 0: there is no such lease. Returns its bytes."""
     start = to
     to = write_header(store, out, to, int(store.state[0]["revision"]))

@@ -5,9 +5,8 @@ at most ``limit`` + 1 are taken in order of keys unless something is to be sorte
 revision, the sorting, and the cut to ``limit``. ``count`` is of all keys in the range, whatever the filters.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare
 from kvbench.store.keyspace import changes, sorting, tree
@@ -21,7 +20,7 @@ from kvbench.store.keyspace.key_values import (
     write_inner_header,
     write_key_value,
 )
-from kvbench.store.keyspace.keyspace_records import NO_ROOM
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, Query, Store
 from kvbench.store.keyspace.layout import FROM, ONE_KEY, UP_TO, create_of, mod_of, newest_of, reference_at
 from kvbench.wire.etcd_requests import RANGE_BYTES, RANGE_NUMBERS
 from kvbench.wire.protobuf import (
@@ -45,7 +44,7 @@ KVS, MORE, COUNT = 2, 3, 4
 
 
 @kernel
-def set_extent(query: Any, buf: Any, key_at: int, key_end: int, end_at: int, end_end: int) -> None:
+def set_extent(query: Query, buf: Buffer, key_at: int, key_end: int, end_at: int, end_end: int) -> None:
     """Note a key, or a range of them: an empty end means the key alone, one zero byte all keys from the key on."""
     query["key_at"] = key_at
     query["key_bytes"] = key_end - key_at
@@ -60,7 +59,7 @@ def set_extent(query: Any, buf: Any, key_at: int, key_end: int, end_at: int, end
 
 
 @kernel
-def read_query(store: Any, buf: Any, at: int, end: int) -> int:
+def read_query(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Read the RangeRequest ``buf[at:end]`` into QUERY. Returns 0 or BAD_REQUEST."""
     query, fields = store.query[0], store.state[0]["fields"]
     if read_message(buf, at, end, RANGE_NUMBERS, RANGE_BYTES, fields) < 0:
@@ -84,7 +83,7 @@ def read_query(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def check_revision(store: Any, revision: int) -> int:
+def check_revision(store: Store, revision: int) -> int:
     """0, or why nothing can be read at a revision; 0 and less mean the current one."""
     state = store.state[0]
     if revision > state["now"]:
@@ -93,14 +92,14 @@ def check_revision(store: Any, revision: int) -> int:
 
 
 @kernel
-def is_empty_range(query: Any, buf: Any) -> bool:
+def is_empty_range(query: Query, buf: Buffer) -> bool:
     """Whether a range's end is not behind its key."""
     end_at, end_bytes = int(query["end_at"]), int(query["end_bytes"])
     return compare(buf, int(query["key_at"]), int(query["key_bytes"]), buf, end_at, end_bytes) >= 0
 
 
 @kernel
-def end_place(store: Any, buf: Any) -> tuple[int, int]:
+def end_place(store: Store, buf: Buffer) -> tuple[int, int]:
     """Leaf and position of the first key behind QUERY's range; (0, 0): the range goes on to the last key."""
     query = store.query[0]
     if query["extent"] == FROM:
@@ -110,7 +109,7 @@ def end_place(store: Any, buf: Any) -> tuple[int, int]:
 
 
 @kernel
-def collect(store: Any, buf: Any, revision: int, most: int) -> None:
+def collect(store: Store, buf: Buffer, revision: int, most: int) -> None:
     """List the versions that a read at ``revision`` sees of QUERY's keys: the first ``most`` of them; count all.
 
     ``walked`` of the state grows by the keys in the range and the deleted ones that history still has: the same number
@@ -154,7 +153,7 @@ def collect(store: Any, buf: Any, revision: int, most: int) -> None:
 
 
 @kernel
-def _filter(store: Any) -> None:
+def _filter(store: Store) -> None:
     """Drop from ``found`` what QUERY's bounds of revisions exclude; a bound of 0 is none."""
     query, arena, found = store.query[0], store.arena, store.found
     min_mod, max_mod = int(query["min_mod"]), int(query["max_mod"])
@@ -173,7 +172,7 @@ def _filter(store: Any) -> None:
 
 
 @kernel
-def run(store: Any, buf: Any) -> int:
+def run(store: Store, buf: Buffer) -> int:
     """Do what QUERY asks: ``found``, ``count`` and ``more`` are the answer. Returns 0 or a StoreError."""
     query = store.query[0]
     revision = int(query["revision"])
@@ -203,7 +202,7 @@ def run(store: Any, buf: Any) -> int:
 
 
 @kernel
-def response_bytes(store: Any) -> int:
+def response_bytes(store: Store) -> int:
     """Length of the RangeResponse of what ``run`` found, without its header."""
     query, arena = store.query[0], store.arena
     keys_only = int(query["keys_only"])
@@ -214,7 +213,7 @@ def response_bytes(store: Any) -> int:
 
 
 @kernel
-def write_response(store: Any, out: Any, to: int, limit: int, inner: bool) -> int:
+def write_response(store: Store, out: Buffer, to: int, limit: int, inner: bool) -> int:
     """The RangeResponse of what ``run`` found, with a full header or an inner one. Returns its end, or NO_ROOM."""
     query, arena, state = store.query[0], store.arena, store.state[0]
     keys_only, now = int(query["keys_only"]), int(state["now"])

@@ -1,15 +1,15 @@
 """Requests that change nothing, answered from the state as it is."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.store.keyspace import queries
 from kvbench.store.keyspace.execution import execute
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.wire import etcd_methods
 
 
 @kernel
-def read(store: Any, method: int, buf: Any, at: int, end: int, out: Any, to: int, limit: int) -> int:
+def read(store: Store, method: int, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Answer a RangeRequest, or a TxnRequest of nothing but ranges. Returns its response's bytes or a code.
 
     With NO_ROOM ``wanted_bytes`` says how much would do, 0 when that is not known.

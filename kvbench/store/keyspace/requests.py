@@ -3,13 +3,15 @@
 etcd's checks, and their order, are those of its api/v3rpc/key.go.
 """
 
-from typing import Any
+import numpy as np
+import numpy.typing as npt
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers, Table
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare, equal
 from kvbench.rt.hash import hash_bytes
-from kvbench.store.keyspace.keyspace_records import NONE
+from kvbench.store.keyspace.keyspace_records import NONE, Store, TxnOp
 from kvbench.store.keyspace.transactions import OP_COMPARE, flatten
 from kvbench.wire import etcd_methods
 from kvbench.wire.etcd_requests import (
@@ -54,7 +56,7 @@ COMPACT_NUMBERS = 1 << 1 | 1 << 2
 
 
 @kernel
-def check(store: Any, method: int, buf: Any, at: int, end: int) -> int:
+def check(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
     """0, or the StoreError with which etcd refuses the request ``buf[at:end]`` before it looks at any data."""
     fields = store.state[0]["fields"]
     if method == etcd_methods.PUT:
@@ -76,7 +78,7 @@ def check(store: Any, method: int, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _check_put(fields: Any, buf: Any, at: int, end: int) -> int:
+def _check_put(fields: Numbers, buf: Buffer, at: int, end: int) -> int:
     if read_message(buf, at, end, PUT_NUMBERS, PUT_BYTES, fields) < 0:
         return BAD_REQUEST
     if fields[STARTS + 1] == fields[ENDS + 1]:
@@ -87,7 +89,7 @@ def _check_put(fields: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _check_range(fields: Any, buf: Any, at: int, end: int) -> int:
+def _check_range(fields: Numbers, buf: Buffer, at: int, end: int) -> int:
     if read_message(buf, at, end, RANGE_NUMBERS, RANGE_BYTES, fields) < 0:
         return BAD_REQUEST
     if fields[STARTS + 1] == fields[ENDS + 1]:
@@ -97,14 +99,14 @@ def _check_range(fields: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _check_delete(fields: Any, buf: Any, at: int, end: int) -> int:
+def _check_delete(fields: Numbers, buf: Buffer, at: int, end: int) -> int:
     if read_message(buf, at, end, DELETE_NUMBERS, DELETE_BYTES, fields) < 0:
         return BAD_REQUEST
     return EMPTY_KEY if fields[STARTS + 1] == fields[ENDS + 1] else 0
 
 
 @kernel
-def _note_keys(op: Any, fields: Any) -> None:
+def _note_keys(op: TxnOp, fields: Numbers) -> None:
     op["key_at"] = fields[STARTS + 1]
     op["key_bytes"] = fields[ENDS + 1] - fields[STARTS + 1]
     op["end_at"] = fields[STARTS + 2]
@@ -112,7 +114,7 @@ def _note_keys(op: Any, fields: Any) -> None:
 
 
 @kernel
-def _check_operations(store: Any, buf: Any, count: int) -> int:
+def _check_operations(store: Store, buf: Buffer, count: int) -> int:
     """Check each part of a flattened transaction by itself; note keys and ranges of its writes."""
     ops, fields = store.ops, store.state[0]["fields"]
     for position in range(count):
@@ -142,7 +144,7 @@ def _check_operations(store: Any, buf: Any, count: int) -> int:
 
 
 @kernel
-def _check_number(ops: Any, position: int) -> int:
+def _check_number(ops: Table[TxnOp], position: int) -> int:
     """0 or TOO_MANY_OPERATIONS: the longest list of a transaction against what its parents leave of the limit."""
     op = ops[position]
     parent = int(op["parent"])
@@ -155,7 +157,7 @@ def _check_number(ops: Any, position: int) -> int:
 
 
 @kernel
-def _meet(ops: Any, one: int, other: int) -> tuple[int, int]:
+def _meet(ops: Table[TxnOp], one: int, other: int) -> tuple[int, int]:
     """The two operations' places in the transaction that both are in, directly or deeper."""
     while ops[one]["depth"] > ops[other]["depth"]:
         one = int(ops[one]["parent"])
@@ -167,7 +169,7 @@ def _meet(ops: Any, one: int, other: int) -> tuple[int, int]:
 
 
 @kernel
-def _check_duplicates(store: Any, buf: Any, count: int) -> int:
+def _check_duplicates(store: Store, buf: Buffer, count: int) -> int:
     """0 or DUPLICATE_KEY: no key is put twice, nor put and deleted, but in branches that exclude each other.
 
     As in etcd, a delete in a nested transaction counts against puts that come later, one beside a put (on any level)
@@ -201,7 +203,7 @@ def _check_duplicates(store: Any, buf: Any, count: int) -> int:
 
 
 @kernel
-def _is_put_before(ops: Any, table: Any, size: int, buf: Any, put: int) -> bool:
+def _is_put_before(ops: Table[TxnOp], table: npt.NDArray[np.uint32], size: int, buf: Buffer, put: int) -> bool:
     """Whether the last put of the same key is in one list with this one; ``table`` finds it, and now this one."""
     at, length = int(ops[put]["key_at"]), int(ops[put]["key_bytes"])
     slot = hash_bytes(buf, at, length, 0) & size - 1
@@ -217,7 +219,7 @@ def _is_put_before(ops: Any, table: Any, size: int, buf: Any, put: int) -> bool:
 
 
 @kernel
-def _is_deleted_too(ops: Any, buf: Any, put: int, count: int) -> bool:
+def _is_deleted_too(ops: Table[TxnOp], buf: Buffer, put: int, count: int) -> bool:
     """Whether a delete that counts against this put covers its key."""
     at, length = int(ops[put]["key_at"]), int(ops[put]["key_bytes"])
     for position in range(count):
@@ -236,7 +238,7 @@ def _is_deleted_too(ops: Any, buf: Any, put: int, count: int) -> bool:
 
 
 @kernel
-def kind(store: Any, method: int, buf: Any, at: int, end: int) -> int:
+def kind(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
     """WRITE, READ or SERIALIZABLE, of a request that ``check`` found well."""
     fields = store.state[0]["fields"]
     if method == etcd_methods.RANGE:
@@ -255,14 +257,14 @@ def kind(store: Any, method: int, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _range_kind(fields: Any, buf: Any, at: int, end: int) -> int:
+def _range_kind(fields: Numbers, buf: Buffer, at: int, end: int) -> int:
     if read_message(buf, at, end, RANGE_NUMBERS, RANGE_BYTES, fields) < 0:
         return READ
     return SERIALIZABLE if fields[7] != 0 else READ
 
 
 @kernel
-def copies(store: Any, method: int, buf: Any, at: int, end: int) -> int:
+def copies(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
     """How many values of keys that exist a request puts anew, without having them in it (``ignore_value``)."""
     fields = store.state[0]["fields"]
     if method == etcd_methods.PUT:
@@ -277,7 +279,7 @@ def copies(store: Any, method: int, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def needs_space(store: Any, method: int, buf: Any, at: int, end: int) -> bool:
+def needs_space(store: Store, method: int, buf: Buffer, at: int, end: int) -> bool:
     """Whether a request is refused while there is no space: it puts a key, if only in one branch, or grants a lease."""
     if method == etcd_methods.PUT or method == etcd_methods.LEASE_GRANT:
         return True

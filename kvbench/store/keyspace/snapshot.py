@@ -15,12 +15,11 @@ A dump is a head, then records, each a byte (what it is, and flags) and numbers 
 Keys and values may be cut anywhere between two pieces, the rest of a record may not.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, store_le64
 from kvbench.store.keyspace import history, tree
-from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM
+from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM, Store, StoreState
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -55,7 +54,7 @@ STEPS_MAX = 4096
 
 
 @kernel
-def snapshot_begin(store: Any) -> None:
+def snapshot_begin(store: Store) -> None:
     """Take the state as it is now. ``snapshot_end`` must follow some time."""
     state = store.state[0]
     if state["snapshot_phase"] != IDLE:
@@ -85,7 +84,7 @@ def snapshot_begin(store: Any) -> None:
 
 
 @kernel
-def snapshot_end(store: Any) -> None:
+def snapshot_end(store: Store) -> None:
     """The snapshot is finished or given up: compaction goes on."""
     state = store.state[0]
     if state["snapshot_phase"] != IDLE:
@@ -94,7 +93,7 @@ def snapshot_end(store: Any) -> None:
 
 
 @kernel
-def snapshot_some(store: Any, out: Any, to: int, limit: int) -> int:
+def snapshot_some(store: Store, out: Buffer, to: int, limit: int) -> int:
     """Write the next piece of the dump to ``out[to:limit]``. Returns its bytes, 0: all is written; or NO_ROOM.
 
     A piece must have room for RECORD_HEAD_BYTES_MAX.
@@ -120,7 +119,7 @@ def snapshot_some(store: Any, out: Any, to: int, limit: int) -> int:
 
 
 @kernel
-def _write_small(store: Any, out: Any, to: int) -> int:
+def _write_small(store: Store, out: Buffer, to: int) -> int:
     """Write the head, an alarm, a lease or the end, whatever comes next."""
     state = store.state[0]
     phase, number = int(state["snapshot_phase"]), int(state["snapshot_next"])
@@ -155,13 +154,13 @@ def _write_small(store: Any, out: Any, to: int) -> int:
 
 
 @kernel
-def _next_phase(state: Any, phase: int) -> None:
+def _next_phase(state: StoreState, phase: int) -> None:
     state["snapshot_phase"] = phase
     state["snapshot_next"] = state["snapshot_start"] if phase == CHANGES else 0
 
 
 @kernel
-def _begin_record(state: Any, out: Any, to: int, first: int) -> int:
+def _begin_record(state: StoreState, out: Buffer, to: int, first: int) -> int:
     """Count a record, and write its first byte."""
     state["snapshot_count"] += 1
     out[to] = first
@@ -169,7 +168,7 @@ def _begin_record(state: Any, out: Any, to: int, first: int) -> int:
 
 
 @kernel
-def base_version(store: Any, version: int, floor: int) -> int:
+def base_version(store: Store, version: int, floor: int) -> int:
     """The newest version below ``floor``, of one and those before it, if a read at ``floor`` sees it; else 0.
 
     Looks at STEPS_MAX of them only; then it returns minus the one to go on with.
@@ -185,7 +184,7 @@ def base_version(store: Any, version: int, floor: int) -> int:
 
 
 @kernel
-def _write_keys(store: Any, out: Any, to: int, limit: int) -> int:
+def _write_keys(store: Store, out: Buffer, to: int, limit: int) -> int:
     """Write BASE records as far as there is room; a PADDING when none was found among many keys. Returns the end."""
     state, arena = store.state[0], store.arena
     floor = int(state["snapshot_floor"])
@@ -218,7 +217,7 @@ def _write_keys(store: Any, out: Any, to: int, limit: int) -> int:
 
 
 @kernel
-def next_place(store: Any, key: int, itself: bool) -> tuple[int, int]:
+def next_place(store: Store, key: int, itself: bool) -> tuple[int, int]:
     """Leaf and position of a key itself or of the one behind it; of the first one when ``key`` is 0."""
     if key == 0:
         return tree.first_leaf(store), 0
@@ -227,7 +226,7 @@ def next_place(store: Any, key: int, itself: bool) -> tuple[int, int]:
 
 
 @kernel
-def _write_change(store: Any, out: Any, to: int) -> int:
+def _write_change(store: Store, out: Buffer, to: int) -> int:
     """Write the head of the next CHANGE or DELETION, if there is one left. Returns its end."""
     state = store.state[0]
     number = int(state["snapshot_next"])
@@ -240,7 +239,7 @@ def _write_change(store: Any, out: Any, to: int) -> int:
 
 
 @kernel
-def _write_version(store: Any, out: Any, to: int, kind: int, version: int) -> int:
+def _write_version(store: Store, out: Buffer, to: int, kind: int, version: int) -> int:
     """Write the head of a version's record; ``_write_rest`` writes its key and value."""
     state, arena = store.state[0], store.arena
     flags = flags_of(arena, version)
@@ -268,7 +267,7 @@ def _write_version(store: Any, out: Any, to: int, kind: int, version: int) -> in
 
 
 @kernel
-def _write_rest(store: Any, out: Any, to: int, limit: int) -> int:
+def _write_rest(store: Store, out: Buffer, to: int, limit: int) -> int:
     """Write what is left of the record's key and value, as far as there is room. Returns the end."""
     state, arena = store.state[0], store.arena
     left = int(state["snapshot_left"])

@@ -1,14 +1,13 @@
 """A state from its dump (its form: ``snapshot``), piece by piece as the bytes come."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, load_le64
 from kvbench.store.keyspace import changes, key_hash, tree, watchers
 from kvbench.store.keyspace.alarms import raise_alarm
 from kvbench.store.keyspace.arena import allocate, allocate_far, release
 from kvbench.store.keyspace.attachments import find_lease
-from kvbench.store.keyspace.keyspace_records import DAMAGED, NONE, OUT_OF_MEMORY, RECORD_BYTES_MAX, reset
+from kvbench.store.keyspace.keyspace_records import DAMAGED, NONE, OUT_OF_MEMORY, RECORD_BYTES_MAX, Store, reset
 from kvbench.store.keyspace.layout import (
     COUNTED,
     LEASED,
@@ -43,7 +42,7 @@ WANTS_HEAD, WANTS_RECORD, WANTS_KEY, WANTS_VALUE, COMPLETE = 0, 1, 2, 3, 4
 
 
 @kernel
-def load_begin(store: Any) -> None:
+def load_begin(store: Store) -> None:
     """Forget all data. Streams and watchers stay, and go on from where they are once the dump is loaded."""
     state = store.state[0]
     if state["loading"] == 0:
@@ -56,7 +55,7 @@ def load_begin(store: Any) -> None:
 
 
 @kernel
-def load_some(store: Any, buf: Any, at: int, end: int) -> int:
+def load_some(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Take in the next piece of a dump. Returns the bytes taken; the rest (fewer than RECORD_HEAD_BYTES_MAX) is to
     come again, with what follows it. Negative: DAMAGED, OUT_OF_MEMORY."""
     state = store.state[0]
@@ -78,7 +77,7 @@ def load_some(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _take_head(store: Any, buf: Any, at: int, end: int) -> int:
+def _take_head(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Read the dump's head. Returns its bytes, 0 when they are not all there, or DAMAGED."""
     state = store.state[0]
     if end - at < HEAD_BYTES:
@@ -96,7 +95,7 @@ def _take_head(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _take_record(store: Any, buf: Any, at: int, end: int) -> int:
+def _take_record(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Read a record but for its key and value. Returns its bytes, 0 when they are not all there, or a code."""
     state = store.state[0]
     if at == end:
@@ -124,7 +123,7 @@ def _take_record(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _begin_record(store: Any, kind: int, flags: int) -> int:
+def _begin_record(store: Store, kind: int, flags: int) -> int:
     """The record's numbers are read: do what a small one says, or get ready for key and value. 0 or a code."""
     state = store.state[0]
     numbers = state["load_numbers"]
@@ -152,7 +151,7 @@ def _begin_record(store: Any, kind: int, flags: int) -> int:
 
 
 @kernel
-def _begin_key(store: Any) -> int:
+def _begin_key(store: Store) -> int:
     """Make room for a record's key. Returns 0 or a code."""
     state = store.state[0]
     size, value_size, mod = int(state["load_key_bytes"]), int(state["load_value_bytes"]), int(state["load_mod"])
@@ -174,7 +173,7 @@ def _begin_key(store: Any) -> int:
 
 
 @kernel
-def _take_content(store: Any, buf: Any, at: int, end: int) -> int:
+def _take_content(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Copy what is there of a record's key or value. Returns the bytes taken or a code."""
     state, arena = store.state[0], store.arena
     is_key = state["load_phase"] == WANTS_KEY
@@ -191,7 +190,7 @@ def _take_content(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _end_key(store: Any) -> int:
+def _end_key(store: Store) -> int:
     """A record's key is there: find the key, or enter it; make the version. Returns 0 or a code."""
     state, arena, space = store.state[0], store.arena, store.spaces[0]
     own, size = int(state["load_key"]), int(state["load_key_bytes"])
@@ -232,7 +231,7 @@ def _end_key(store: Any) -> int:
 
 
 @kernel
-def _end_version(store: Any) -> int:
+def _end_version(store: Store) -> int:
     """A version is complete: it becomes its key's newest, and a change in history unless it is a BASE. 0 or a code."""
     state = store.state[0]
     key, version = int(state["load_key"]), int(state["load_version"])
@@ -244,7 +243,7 @@ def _end_version(store: Any) -> int:
 
 
 @kernel
-def bump_revision(store: Any, by: int, compact: int) -> int:
+def bump_revision(store: Store, by: int, compact: int) -> int:
     """Count revisions on by so many, so that nobody who saw later ones of another copy of this state sees them go back.
 
     With ``compact`` 1 all before counts as compacted: watches that begin there are cancelled. Returns the new revision.
@@ -259,7 +258,7 @@ def bump_revision(store: Any, by: int, compact: int) -> int:
 
 
 @kernel
-def _finish(store: Any) -> int:
+def _finish(store: Store) -> int:
     """The dump is complete."""
     state = store.state[0]
     state["revision"] = state["load_revision"]

@@ -1,9 +1,9 @@
 """Sorting of references: merge sort between the two halves of ``found``; what compares equal stays in order."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import compare
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.store.keyspace.layout import (
     create_of,
     key_at,
@@ -28,7 +28,7 @@ def _sign(difference: int) -> int:
 
 
 @kernel
-def _order(arena: Any, left: int, right: int, target: int) -> int:
+def _order(arena: Buffer, left: int, right: int, target: int) -> int:
     """Negative, 0 or positive as ``left`` comes before, with or behind ``right``."""
     if target == BY_VERSION:
         return _sign(number_of(arena, left) - number_of(arena, right))
@@ -46,7 +46,7 @@ def _order(arena: Any, left: int, right: int, target: int) -> int:
 
 
 @kernel
-def sort(store: Any, count: int, target: int, descending: bool) -> None:
+def sort(store: Store, count: int, target: int, descending: bool) -> None:
     """Sort the first ``count`` references in ``found`` (at most half of its length)."""
     found = store.found
     half = len(found) >> 1
@@ -65,7 +65,7 @@ def sort(store: Any, count: int, target: int, descending: bool) -> None:
 
 
 @kernel
-def _merge(store: Any, at: int, left: int, right: int, to: int, target: int, descending: bool) -> None:
+def _merge(store: Store, at: int, left: int, right: int, to: int, target: int, descending: bool) -> None:
     """Merge two sorted runs that lie one behind the other."""
     found, arena = store.found, store.arena
     other = at + left

@@ -4,11 +4,10 @@ Each transaction comes before its comparisons, these before its success branch, 
 pass forward decides every comparison before what hangs on it, and the operations of a list stand in order.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
-from kvbench.store.keyspace.keyspace_records import NONE, TXN_DEPTH_MAX
+from kvbench.store.keyspace.keyspace_records import NONE, TXN_DEPTH_MAX, Store, TxnOp
 from kvbench.wire.etcd_requests import FAILURE, OP_RANGE, OP_TXN
 from kvbench.wire.protobuf import BYTES, next_field
 
@@ -24,7 +23,7 @@ FRAME = 3
 
 
 @kernel
-def flatten(store: Any, buf: Any, at: int, end: int) -> int:
+def flatten(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Lay the TxnRequest ``buf[at:end]`` flat in ``ops``. Returns the number of records or a StoreError."""
     ops, stack = store.ops, store.state[0]["stack"]
     _begin(ops[0], OP_TXN, at, end, NONE, 0, 0)
@@ -69,7 +68,7 @@ def flatten(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _begin(op: Any, kind: int, at: int, end: int, parent: int, branch: int, depth: int) -> None:
+def _begin(op: TxnOp, kind: int, at: int, end: int, parent: int, branch: int, depth: int) -> None:
     op["kind"] = kind
     op["at"] = at
     op["end"] = end
@@ -81,7 +80,7 @@ def _begin(op: Any, kind: int, at: int, end: int, parent: int, branch: int, dept
 
 
 @kernel
-def _operation(buf: Any, at: int, end: int) -> tuple[int, int, int]:
+def _operation(buf: Buffer, at: int, end: int) -> tuple[int, int, int]:
     """(kind, beginning, end) of the request in a RequestOp, the last one if there are several; kind 0: none."""
     kind, start, stop = 0, at, at
     while at < end:

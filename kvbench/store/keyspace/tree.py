@@ -8,12 +8,11 @@ with a neighbour when both fit into one.
 ``path`` of the state holds the nodes of the last descent, topmost first, and the positions taken in them.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
-from kvbench.store.keyspace.keyspace_records import LEAF_UNITS, OUT_OF_MEMORY, PATH_LEVELS, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import LEAF_UNITS, OUT_OF_MEMORY, PATH_LEVELS, UNIT_BYTES, Store
 from kvbench.store.keyspace.layout import compare_behind, key_at, key_bytes
 
 LEAF_KEYS = 62
@@ -29,26 +28,26 @@ POSITIONS = PATH_LEVELS
 
 
 @kernel
-def word(arena: Any, node: int, index: int) -> int:
+def word(arena: Buffer, node: int, index: int) -> int:
     """A word of a node."""
     return load_le32(arena, (node + index) * UNIT_BYTES)
 
 
 @kernel
-def set_word(arena: Any, node: int, index: int, value: int) -> None:
+def set_word(arena: Buffer, node: int, index: int, value: int) -> None:
     """Change a word of a node."""
     store_le32(arena, (node + index) * UNIT_BYTES, value)
 
 
 @kernel
-def _move(arena: Any, node: int, index: int, source: int, start: int, count: int) -> None:
+def _move(arena: Buffer, node: int, index: int, source: int, start: int, count: int) -> None:
     """Copy words from one node (or place in it) to another; the two may overlap."""
     copy(arena, (node + index) * UNIT_BYTES, arena, (source + start) * UNIT_BYTES, count * UNIT_BYTES)
 
 
 @kernel
 def _position(
-    arena: Any, node: int, low: int, high: int, buf: Any, at: int, size: int, least: int, below: int, above: int
+    arena: Buffer, node: int, low: int, high: int, buf: Buffer, at: int, size: int, least: int, below: int, above: int
 ) -> tuple[int, int, int]:
     """(number, below, above): how many of the words ``low`` to ``high`` of a node, keys in order, are before a key.
 
@@ -69,7 +68,7 @@ def _position(
 
 
 @kernel
-def descend(store: Any, buf: Any, at: int, size: int) -> int:
+def descend(store: Store, buf: Buffer, at: int, size: int) -> int:
     """Find where a key is or belongs: fills ``path``. Returns the leaf; its position is that of the next key."""
     state, arena = store.state[0], store.arena
     path = state["path"]
@@ -90,7 +89,7 @@ def descend(store: Any, buf: Any, at: int, size: int) -> int:
 
 
 @kernel
-def seek(store: Any, buf: Any, at: int, size: int) -> tuple[int, int]:
+def seek(store: Store, buf: Buffer, at: int, size: int) -> tuple[int, int]:
     """(leaf, position) of the first key not below the given one; position = number of keys: there is none."""
     leaf = descend(store, buf, at, size)
     place = int(store.state[0]["path"][POSITIONS + store.state[0]["height"]])
@@ -101,7 +100,7 @@ def seek(store: Any, buf: Any, at: int, size: int) -> tuple[int, int]:
 
 
 @kernel
-def first_leaf(store: Any) -> int:
+def first_leaf(store: Store) -> int:
     """The leaf of the smallest keys."""
     node = int(store.state[0]["root"])
     for _ in range(store.state[0]["height"]):
@@ -110,7 +109,7 @@ def first_leaf(store: Any) -> int:
 
 
 @kernel
-def insert(store: Any, key: int) -> int:
+def insert(store: Store, key: int) -> int:
     """Add a key that is not there. Returns 0 or OUT_OF_MEMORY."""
     state, arena = store.state[0], store.arena
     leaf = descend(store, arena, key_at(arena, key), key_bytes(arena, key))
@@ -142,7 +141,7 @@ def insert(store: Any, key: int) -> int:
 
 
 @kernel
-def _add_child(store: Any, level: int, child: int, key: int) -> int:
+def _add_child(store: Store, level: int, child: int, key: int) -> int:
     """Put a new node, whose first key is ``key``, behind the one that the path goes through. 0 or OUT_OF_MEMORY."""
     state, arena = store.state[0], store.arena
     path = state["path"]
@@ -186,7 +185,7 @@ def _add_child(store: Any, level: int, child: int, key: int) -> int:
 
 
 @kernel
-def _put_child(arena: Any, node: int, place: int, count: int, child: int, key: int) -> None:
+def _put_child(arena: Buffer, node: int, place: int, count: int, child: int, key: int) -> None:
     """Insert a child and its first key into an inner node of ``count`` children that is not full."""
     _move(arena, node, HEAD + place + 1, node, HEAD + place, count - place)
     _move(arena, node, SEPARATORS + place + 1, node, SEPARATORS + place, count - place)
@@ -196,7 +195,7 @@ def _put_child(arena: Any, node: int, place: int, count: int, child: int, key: i
 
 
 @kernel
-def remove(store: Any, key: int) -> None:
+def remove(store: Store, key: int) -> None:
     """Take out a key that is there; its record must still hold its bytes."""
     state, arena = store.state[0], store.arena
     leaf = descend(store, arena, key_at(arena, key), key_bytes(arena, key))
@@ -218,7 +217,7 @@ def remove(store: Any, key: int) -> None:
 
 
 @kernel
-def _name_first(store: Any, leaf: int, count: int) -> None:
+def _name_first(store: Store, leaf: int, count: int) -> None:
     """The first key of the path's leaf is gone: the inner node that names it is to name the one that is first now."""
     state, arena = store.state[0], store.arena
     path = state["path"]
@@ -234,7 +233,7 @@ def _name_first(store: Any, leaf: int, count: int) -> None:
 
 
 @kernel
-def _shrink(store: Any, level: int) -> bool:
+def _shrink(store: Store, level: int) -> bool:
     """Remove the path's node at a level if it is empty, join it if it is small. Whether its parent lost a child."""
     state, arena = store.state[0], store.arena
     path = state["path"]
@@ -262,7 +261,7 @@ def _shrink(store: Any, level: int) -> bool:
 
 
 @kernel
-def _join(store: Any, parent: int, place: int, is_leaf: bool) -> None:
+def _join(store: Store, parent: int, place: int, is_leaf: bool) -> None:
     """Move all of a node's right neighbour into it."""
     arena = store.arena
     left, right = word(arena, parent, HEAD + place), word(arena, parent, HEAD + place + 1)
@@ -278,7 +277,7 @@ def _join(store: Any, parent: int, place: int, is_leaf: bool) -> None:
 
 
 @kernel
-def _drop_child(store: Any, parent: int, place: int, is_leaf: bool) -> None:
+def _drop_child(store: Store, parent: int, place: int, is_leaf: bool) -> None:
     """Take a child out of an inner node, and give its record back."""
     arena = store.arena
     units = LEAF_UNITS if is_leaf else INNER_UNITS
@@ -290,7 +289,7 @@ def _drop_child(store: Any, parent: int, place: int, is_leaf: bool) -> None:
 
 
 @kernel
-def _leaf_before(store: Any) -> int:
+def _leaf_before(store: Store) -> int:
     """The leaf before the path's leaf, 0 when that is the first."""
     state, arena = store.state[0], store.arena
     path = state["path"]

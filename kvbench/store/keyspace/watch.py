@@ -1,14 +1,13 @@
 """Watch calls: streams of watchers, and the requests that come on them: create, cancel, progress."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops import store_errors
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import compare
 from kvbench.store.keyspace import watch_subjects, watchers
 from kvbench.store.keyspace.key_values import write_header
-from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, TABLE_FULL
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, TABLE_FULL, Store, StoreState
 from kvbench.wire.protobuf import BYTES, VARINT, next_field, read_varint, write_length, write_varint_field
 
 BAD_REQUEST = int(StoreError.BAD_REQUEST)
@@ -28,7 +27,7 @@ ANY = -1
 
 
 @kernel
-def open_stream(store: Any, handle: int) -> int:
+def open_stream(store: Store, handle: int) -> int:
     """A new Watch call, by the server's name for it. Returns the stream's number or TABLE_FULL."""
     state, streams = store.state[0], store.streams
     stream = int(state["stream_free"])
@@ -50,7 +49,7 @@ def open_stream(store: Any, handle: int) -> int:
 
 
 @kernel
-def close_stream(store: Any, stream: int) -> None:
+def close_stream(store: Store, stream: int) -> None:
     """A Watch call is over, and its watchers with it."""
     state, record = store.state[0], store.streams[stream]
     if record["used"] == 0:
@@ -67,7 +66,7 @@ def close_stream(store: Any, stream: int) -> None:
 
 
 @kernel
-def watch_request(store: Any, stream: int, buf: Any, at: int, end: int, out: Any, to: int, limit: int) -> int:
+def watch_request(store: Store, stream: int, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Do the WatchRequest ``buf[at:end]`` of a stream. Returns the bytes of the response to send now, 0: none.
 
     Negative: BAD_REQUEST, or NO_ROOM for less than CONTROL_BYTES_MAX, with nothing done.
@@ -92,7 +91,7 @@ def watch_request(store: Any, stream: int, buf: Any, at: int, end: int, out: Any
 
 
 @kernel
-def _read_create(state: Any, buf: Any, at: int, end: int) -> int:
+def _read_create(state: StoreState, buf: Buffer, at: int, end: int) -> int:
     """Read a WatchCreateRequest into ``fields``: numbers by field, filters as bits; at 10 to 13 where key and end are.
 
     Returns 0 or BAD_REQUEST.
@@ -122,7 +121,7 @@ def _read_create(state: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def _create(store: Any, stream: int, buf: Any, at: int, end: int, out: Any, to: int) -> int:
+def _create(store: Store, stream: int, buf: Buffer, at: int, end: int, out: Buffer, to: int) -> int:
     """Make a watcher. Returns the end of the response that says so, or that it is cancelled at once; or BAD_REQUEST."""
     state, owner = store.state[0], store.streams[stream]
     fields = state["fields"]
@@ -178,7 +177,7 @@ def _create(store: Any, stream: int, buf: Any, at: int, end: int, out: Any, to: 
 
 
 @kernel
-def _name_keys(store: Any, buf: Any) -> int:
+def _name_keys(store: Store, buf: Buffer) -> int:
     """The subject of the key or range just read; no key at all means the smallest one. NONE: no room."""
     fields, names = store.state[0]["fields"], store.names
     end_at, end_bytes = fields[12], fields[13] - fields[12]
@@ -189,7 +188,7 @@ def _name_keys(store: Any, buf: Any) -> int:
 
 
 @kernel
-def _refuse(store: Any, error: int, out: Any, to: int) -> int:
+def _refuse(store: Store, error: int, out: Buffer, to: int) -> int:
     """A watch that is created and cancelled in one, with a StoreError's text as the reason."""
     to = write_header(store, out, to, int(store.state[0]["revision"]))
     to = write_varint_field(out, to, WATCH_ID, ANY)
@@ -200,7 +199,7 @@ def _refuse(store: Any, error: int, out: Any, to: int) -> int:
 
 
 @kernel
-def _cancel(store: Any, stream: int, buf: Any, at: int, end: int, out: Any, to: int) -> int:
+def _cancel(store: Store, stream: int, buf: Buffer, at: int, end: int, out: Buffer, to: int) -> int:
     """Cancel a watcher of the stream; nothing is said of one that is not there."""
     watch_id = 0
     while at < end:
@@ -219,7 +218,7 @@ def _cancel(store: Any, stream: int, buf: Any, at: int, end: int, out: Any, to: 
 
 
 @kernel
-def _ask_progress(store: Any, stream: int, out: Any, to: int) -> int:
+def _ask_progress(store: Store, stream: int, out: Buffer, to: int) -> int:
     """Answer at once if no watcher of the stream misses anything, else let the last one of those that do answer.
 
     As in etcd there is no answer while one of them is to begin in the future.
@@ -244,13 +243,13 @@ def _ask_progress(store: Any, stream: int, out: Any, to: int) -> int:
 
 
 @kernel
-def write_progress(store: Any, watch_id: int, revision: int, out: Any, to: int) -> int:
+def write_progress(store: Store, watch_id: int, revision: int, out: Buffer, to: int) -> int:
     """A progress notification: all up to ``revision`` was sent. Returns its end."""
     return write_varint_field(out, write_header(store, out, to, revision), WATCH_ID, watch_id)
 
 
 @kernel
-def watch_progress(store: Any, watcher: int, out: Any, to: int) -> int:
+def watch_progress(store: Store, watcher: int, out: Buffer, to: int) -> int:
     """The notification that is due to a watcher which asked for them (at most CONTROL_BYTES_MAX). Returns its bytes.
 
     0: none is to be sent, because events were since the last one, or are still to come, or it is to begin later.
@@ -264,7 +263,7 @@ def watch_progress(store: Any, watcher: int, out: Any, to: int) -> int:
 
 
 @kernel
-def take_pending(store: Any) -> int:
+def take_pending(store: Store) -> int:
     """A watcher that has, or may have, something to send; NONE when there is none now.
 
     It is the caller's until ``watch_events.watch_next`` returns 0 for it, or it is freed.

@@ -5,13 +5,21 @@ happened costs it nothing. When there are more than CHAIN_EVENTS of them, or a r
 goes through history as watchers of ranges do.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import compare, equal
 from kvbench.store.keyspace import history, key_hash, watch_ranges, watchers
 from kvbench.store.keyspace.key_values import key_value_bytes, write_header, write_key_value
-from kvbench.store.keyspace.keyspace_records import CHAIN_EVENTS, HEADER_BYTES_MAX, NO_ROOM, NONE, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import (
+    CHAIN_EVENTS,
+    HEADER_BYTES_MAX,
+    NO_ROOM,
+    NONE,
+    UNIT_BYTES,
+    Batch,
+    Store,
+    Watcher,
+)
 from kvbench.store.keyspace.layout import (
     ONE_KEY,
     create_of,
@@ -49,7 +57,7 @@ REVISIONS_MAX = 1000
 
 
 @kernel
-def watch_next(store: Any, watcher: int, out: Any, to: int, limit: int, split: int) -> int:
+def watch_next(store: Store, watcher: int, out: Buffer, to: int, limit: int, split: int) -> int:
     """The next response of a watcher that was taken. Returns its bytes, 0: nothing now, ``take_pending`` will name it.
 
     NO_ROOM: what is not to be cut needs more than ``limit`` - ``to``; nothing has happened. A response holds whole
@@ -93,7 +101,7 @@ def watch_next(store: Any, watcher: int, out: Any, to: int, limit: int, split: i
 
 
 @kernel
-def _begin(store: Any, record: Any, batch: Any) -> bool:
+def _begin(store: Store, record: Watcher, batch: Batch) -> bool:
     """Say in ``batch`` where events may be that the watcher has not had. False: some of them are compacted."""
     state = store.state[0]
     subject = store.subjects[record["subject"]]
@@ -128,7 +136,7 @@ def _begin(store: Any, record: Any, batch: Any) -> bool:
 
 
 @kernel
-def _begin_in_history(store: Any, record: Any, batch: Any) -> None:
+def _begin_in_history(store: Store, record: Watcher, batch: Batch) -> None:
     """The watcher is to go through history."""
     if record["position"] == NONE:
         record["position"] = history.find_revision(store, int(record["next_revision"])) + record["skip"]
@@ -139,7 +147,7 @@ def _begin_in_history(store: Any, record: Any, batch: Any) -> None:
 
 
 @kernel
-def _candidate(store: Any, batch: Any, number: int) -> int:
+def _candidate(store: Store, batch: Batch, number: int) -> int:
     """The version that may be an event, by its number."""
     if batch["in_history"] == 1:
         return history.change_at(store, number)
@@ -147,7 +155,7 @@ def _candidate(store: Any, batch: Any, number: int) -> int:
 
 
 @kernel
-def _is_wanted(store: Any, record: Any, batch: Any, version: int) -> bool:
+def _is_wanted(store: Store, record: Watcher, batch: Batch, version: int) -> bool:
     """Whether the watcher is to be sent a version."""
     arena, names = store.arena, store.names
     if mod_of(arena, version) < record["least_revision"]:
@@ -168,7 +176,7 @@ def _is_wanted(store: Any, record: Any, batch: Any, version: int) -> bool:
 
 
 @kernel
-def _measure(store: Any, record: Any, batch: Any, room: int, cut: int) -> int:
+def _measure(store: Store, record: Watcher, batch: Batch, room: int, cut: int) -> int:
     """Find the events of the next response that fit into ``room``. Returns 0 or NO_ROOM."""
     arena = store.arena
     begin, stop = int(batch["begin"]), int(batch["stop"])
@@ -202,7 +210,7 @@ def _measure(store: Any, record: Any, batch: Any, room: int, cut: int) -> int:
 
 
 @kernel
-def _keep(batch: Any, events: int, size: int, revision: int, end: int, partial: int) -> None:
+def _keep(batch: Batch, events: int, size: int, revision: int, end: int, partial: int) -> None:
     """What was found up to candidate ``end`` can be sent."""
     batch["events"] = events
     batch["bytes"] = size
@@ -213,7 +221,7 @@ def _keep(batch: Any, events: int, size: int, revision: int, end: int, partial: 
 
 
 @kernel
-def _rest(store: Any, watcher: int, out: Any, to: int) -> int:
+def _rest(store: Store, watcher: int, out: Buffer, to: int) -> int:
     """Nothing was found: go to sleep at the end, else let others have their turn. Returns 0, or a progress answer."""
     state, record = store.state[0], store.watchers[watcher]
     batch = state["batch"]
@@ -236,7 +244,7 @@ def _rest(store: Any, watcher: int, out: Any, to: int) -> int:
 
 
 @kernel
-def _write_cancel(store: Any, watcher: int, out: Any, to: int) -> int:
+def _write_cancel(store: Store, watcher: int, out: Buffer, to: int) -> int:
     """Compaction has taken what the watcher should have had: say so and free it. Returns the response's bytes."""
     start = to
     to = write_header(store, out, to, 0)
@@ -248,7 +256,7 @@ def _write_cancel(store: Any, watcher: int, out: Any, to: int) -> int:
 
 
 @kernel
-def _write_batch(store: Any, record: Any, batch: Any, out: Any, to: int) -> int:
+def _write_batch(store: Store, record: Watcher, batch: Batch, out: Buffer, to: int) -> int:
     """Write the response that was measured, and note that it was sent. Returns its bytes."""
     start = to
     revision = int(batch["revision"])
@@ -271,7 +279,7 @@ def _write_batch(store: Any, record: Any, batch: Any, out: Any, to: int) -> int:
 
 
 @kernel
-def _previous(store: Any, record: Any, version: int) -> int:
+def _previous(store: Store, record: Watcher, version: int) -> int:
     """The version that an event's prev_kv shows, 0: none."""
     arena = store.arena
     mod = mod_of(arena, version)
@@ -286,13 +294,13 @@ def _previous(store: Any, record: Any, version: int) -> int:
 
 
 @kernel
-def _deletion_bytes(arena: Any, version: int) -> int:
+def _deletion_bytes(arena: Buffer, version: int) -> int:
     """Length of the KeyValue of a deletion: its key and revision."""
     return bytes_field_bytes(key_bytes(arena, key_of(arena, version))) + varint_field_bytes(mod_of(arena, version))
 
 
 @kernel
-def _event_bytes(store: Any, record: Any, version: int) -> int:
+def _event_bytes(store: Store, record: Watcher, version: int) -> int:
     """Length of an Event."""
     arena = store.arena
     previous = _previous(store, record, version)
@@ -303,7 +311,7 @@ def _event_bytes(store: Any, record: Any, version: int) -> int:
 
 
 @kernel
-def _write_event(store: Any, record: Any, version: int, out: Any, to: int) -> int:
+def _write_event(store: Store, record: Watcher, version: int, out: Buffer, to: int) -> int:
     """An Event in a WatchResponse."""
     arena = store.arena
     to = write_length(out, to, EVENTS, _event_bytes(store, record, version))

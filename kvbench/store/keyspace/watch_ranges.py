@@ -4,12 +4,11 @@ It is ordered by the ranges' first keys. Each subject knows which one of those a
 that whole branches are passed over which end before the key. Finding costs as much as a descent, and what is found.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import compare
 from kvbench.rt.rng import mix
-from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES, Store
 from kvbench.store.keyspace.layout import FROM
 
 PRIORITY_SEED = 1
@@ -22,7 +21,7 @@ def is_above(subject: int, other: int) -> bool:
 
 
 @kernel
-def begins_before(store: Any, subject: int, other: int) -> bool:
+def begins_before(store: Store, subject: int, other: int) -> bool:
     """Whether a range's first key lies before another's."""
     names, one, two = store.names, store.subjects[subject], store.subjects[other]
     at, size = int(one["key"]) * UNIT_BYTES, int(one["key_bytes"])
@@ -30,7 +29,7 @@ def begins_before(store: Any, subject: int, other: int) -> bool:
 
 
 @kernel
-def ends_behind(store: Any, subject: int, buf: Any, at: int, size: int) -> bool:
+def ends_behind(store: Store, subject: int, buf: Buffer, at: int, size: int) -> bool:
     """Whether a range's end lies behind the key ``buf[at : at + size]``."""
     record = store.subjects[subject]
     if record["extent"] == FROM:
@@ -39,7 +38,7 @@ def ends_behind(store: Any, subject: int, buf: Any, at: int, size: int) -> bool:
 
 
 @kernel
-def furthest(store: Any, subject: int, other: int) -> int:
+def furthest(store: Store, subject: int, other: int) -> int:
     """That one of two subjects whose range ends last; ``other`` may be NONE."""
     if other == NONE or store.subjects[subject]["extent"] == FROM:
         return subject
@@ -49,7 +48,7 @@ def furthest(store: Any, subject: int, other: int) -> int:
 
 
 @kernel
-def set_reach(store: Any, subject: int) -> None:
+def set_reach(store: Store, subject: int) -> None:
     """Say anew which subject at or below one reaches furthest."""
     record = store.subjects[subject]
     reach = subject
@@ -61,7 +60,7 @@ def set_reach(store: Any, subject: int) -> None:
 
 
 @kernel
-def replace_child(store: Any, parent: int, child: int, other: int) -> None:
+def replace_child(store: Store, parent: int, child: int, other: int) -> None:
     """Have ``other`` (may be NONE) hang where ``child`` hung; ``parent`` NONE: at the root."""
     if parent == NONE:
         store.state[0]["range_root"] = other
@@ -74,7 +73,7 @@ def replace_child(store: Any, parent: int, child: int, other: int) -> None:
 
 
 @kernel
-def rotate_up(store: Any, subject: int) -> None:
+def rotate_up(store: Store, subject: int) -> None:
     """Let a subject change places with its parent, in the same order of first keys."""
     subjects, record = store.subjects, store.subjects[subject]
     parent = int(record["parent"])
@@ -96,7 +95,7 @@ def rotate_up(store: Any, subject: int) -> None:
 
 
 @kernel
-def insert(store: Any, subject: int) -> None:
+def insert(store: Store, subject: int) -> None:
     """Take a subject with a range in."""
     subjects, record = store.subjects, store.subjects[subject]
     parent, node = NONE, int(store.state[0]["range_root"])
@@ -121,7 +120,7 @@ def insert(store: Any, subject: int) -> None:
 
 
 @kernel
-def remove(store: Any, subject: int) -> None:
+def remove(store: Store, subject: int) -> None:
     """Take a subject with a range out."""
     record = store.subjects[subject]
     while record["left"] != NONE or record["right"] != NONE:
@@ -137,7 +136,7 @@ def remove(store: Any, subject: int) -> None:
 
 
 @kernel
-def begin_search(store: Any) -> None:
+def begin_search(store: Store) -> None:
     """Have ``find_next`` find all ranges that a key lies in."""
     state = store.state[0]
     state["visits"] = 0
@@ -147,7 +146,7 @@ def begin_search(store: Any) -> None:
 
 
 @kernel
-def find_next(store: Any, buf: Any, at: int, size: int) -> int:
+def find_next(store: Store, buf: Buffer, at: int, size: int) -> int:
     """One more subject whose range holds the key ``buf[at : at + size]``, NONE when there is none left."""
     state, subjects, names = store.state[0], store.subjects, store.names
     visit = state["visit"]

@@ -4,19 +4,18 @@ A subject has a list of *sleepers*: watchers that have had everything. They are 
 subject joins a queue, once, and hands them out one by one when it is asked.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes
 from kvbench.store.keyspace import key_hash, watch_ranges
 from kvbench.store.keyspace.arena import allocate, release
-from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import NONE, UNIT_BYTES, Store
 from kvbench.store.keyspace.layout import FROM, ONE_KEY, UP_TO, key_at, key_bytes, mod_of, newest_of
 
 
 @kernel
-def find(store: Any, code: int, buf: Any, at: int, size: int, end_buf: Any, end_at: int, end_bytes: int) -> int:
+def find(store: Store, code: int, buf: Buffer, at: int, size: int, end_buf: Buffer, end_at: int, end_bytes: int) -> int:
     """The subject with a hash, first key and end (no bytes: of the key alone); NONE when nobody watches that."""
     subjects, names = store.subjects, store.names
     subject = int(subjects[code & len(subjects) - 1]["bucket"]) - 1
@@ -31,7 +30,7 @@ def find(store: Any, code: int, buf: Any, at: int, size: int, end_buf: Any, end_
 
 
 @kernel
-def notify(store: Any, key: int, revision: int) -> None:
+def notify(store: Store, key: int, revision: int) -> None:
     """A key has changed."""
     arena, state = store.arena, store.state[0]
     at, size = key_at(arena, key), key_bytes(arena, key)
@@ -48,7 +47,7 @@ def notify(store: Any, key: int, revision: int) -> None:
 
 
 @kernel
-def wake(store: Any, subject: int, revision: int) -> None:
+def wake(store: Store, subject: int, revision: int) -> None:
     """Something that is watched has changed: its sleepers are to be asked."""
     state, subjects, record = store.state[0], store.subjects, store.subjects[subject]
     before = int(record["last_revision"])
@@ -70,13 +69,13 @@ def wake(store: Any, subject: int, revision: int) -> None:
 
 
 @kernel
-def leave_queue(store: Any) -> None:
+def leave_queue(store: Store) -> None:
     """The first subject of the queue has no sleeper left that misses anything."""
     _unqueue(store, int(store.state[0]["subject_first"]))
 
 
 @kernel
-def join(store: Any, buf: Any, at: int, size: int, end_buf: Any, end_at: int, end_bytes: int) -> int:
+def join(store: Store, buf: Buffer, at: int, size: int, end_buf: Buffer, end_at: int, end_bytes: int) -> int:
     """The subject of a key, or of a range, made if need be, with one watcher more. NONE: there is no room for it."""
     code = key_hash.hash_key(store, buf, at, size)
     if end_bytes > 0:
@@ -93,7 +92,9 @@ def join(store: Any, buf: Any, at: int, size: int, end_buf: Any, end_at: int, en
 
 
 @kernel
-def _make(store: Any, code: int, buf: Any, at: int, size: int, end_buf: Any, end_at: int, end_bytes: int) -> int:
+def _make(
+    store: Store, code: int, buf: Buffer, at: int, size: int, end_buf: Buffer, end_at: int, end_bytes: int
+) -> int:
     """A new subject that nobody watches yet. NONE: there is no room for it."""
     subjects, state, names, space = store.subjects, store.state[0], store.names, store.spaces[1]
     subject = int(state["subject_free"])
@@ -137,7 +138,7 @@ def _make(store: Any, code: int, buf: Any, at: int, size: int, end_buf: Any, end
 
 
 @kernel
-def set_last_revision(store: Any, subject: int) -> None:
+def set_last_revision(store: Store, subject: int) -> None:
     """Find out when a key changed last; what history has lost may hold a change of one that is gone. Of a range that is
     not known: at the latest now.
     """
@@ -154,7 +155,7 @@ def set_last_revision(store: Any, subject: int) -> None:
 
 
 @kernel
-def part(store: Any, subject: int) -> None:
+def part(store: Store, subject: int) -> None:
     """One watcher less, not in the list of sleepers any more; the last one takes the subject along."""
     subjects, state = store.subjects, store.state[0]
     record = subjects[subject]
@@ -183,7 +184,7 @@ def part(store: Any, subject: int) -> None:
 
 
 @kernel
-def _unqueue(store: Any, subject: int) -> None:
+def _unqueue(store: Store, subject: int) -> None:
     """Take a subject out of the queue, wherever it stands in it."""
     subjects, state = store.subjects, store.state[0]
     before, following = int(subjects[subject]["queue_before"]), int(subjects[subject]["queue_next"])

@@ -5,12 +5,10 @@ Sleepers are listed at their subject, in order of the revision up to which they 
 something is always at the front of a list.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt.rng import mix
 from kvbench.store.keyspace import history, watch_subjects
-from kvbench.store.keyspace.keyspace_records import NONE
+from kvbench.store.keyspace.keyspace_records import NONE, Store, WatchStream
 
 ASLEEP, LATE, TAKEN = 0, 1, 2
 """States of a watcher."""
@@ -18,7 +16,7 @@ QUEUES = 2
 
 
 @kernel
-def _link_last(store: Any, watcher: int, last: int) -> None:
+def _link_last(store: Store, watcher: int, last: int) -> None:
     """Put a watcher behind ``last`` (NONE: it is the only one of its list)."""
     watchers = store.watchers
     watchers[watcher]["before"] = last
@@ -28,7 +26,7 @@ def _link_last(store: Any, watcher: int, last: int) -> None:
 
 
 @kernel
-def sleep(store: Any, watcher: int) -> None:
+def sleep(store: Store, watcher: int) -> None:
     """A watcher has had everything up to the current revision."""
     state, record = store.state[0], store.watchers[watcher]
     record["state"] = ASLEEP
@@ -44,7 +42,7 @@ def sleep(store: Any, watcher: int) -> None:
 
 
 @kernel
-def be_late(store: Any, watcher: int) -> None:
+def be_late(store: Store, watcher: int) -> None:
     """A watcher, in no list, is to be asked."""
     state = store.state[0]
     store.watchers[watcher]["state"] = LATE
@@ -55,7 +53,7 @@ def be_late(store: Any, watcher: int) -> None:
 
 
 @kernel
-def unlink(store: Any, watcher: int) -> None:
+def unlink(store: Store, watcher: int) -> None:
     """Take a watcher out of the list that it is in, if any; it counts as taken then."""
     state, watchers = store.state[0], store.watchers
     record = watchers[watcher]
@@ -81,7 +79,7 @@ def unlink(store: Any, watcher: int) -> None:
 
 
 @kernel
-def has_all(store: Any, watcher: int) -> bool:
+def has_all(store: Store, watcher: int) -> bool:
     """Whether a watcher is asleep and, as far as is known without looking, misses nothing."""
     record = store.watchers[watcher]
     if record["state"] != ASLEEP:
@@ -90,7 +88,7 @@ def has_all(store: Any, watcher: int) -> bool:
 
 
 @kernel
-def take_pending(store: Any) -> int:
+def take_pending(store: Store) -> int:
     """A watcher that misses something, or may do so; NONE when there is none. It is the caller's until it sleeps."""
     state = store.state[0]
     if state["loading"] == 1:
@@ -106,7 +104,7 @@ def take_pending(store: Any) -> int:
 
 
 @kernel
-def is_any_waiting_for(store: Any, revision: int) -> bool:
+def is_any_waiting_for(store: Store, revision: int) -> bool:
     """Whether the next watcher that ``take_pending`` would name may miss an event at or before a revision."""
     state = store.state[0]
     if _first_of_subjects(store) != NONE and store.subjects[state["subject_first"]]["burst_revision"] <= revision:
@@ -116,7 +114,7 @@ def is_any_waiting_for(store: Any, revision: int) -> bool:
 
 
 @kernel
-def settle(store: Any, watcher: int) -> bool:
+def settle(store: Store, watcher: int) -> bool:
     """Put a watcher that was taken to sleep if it is plain, without looking at events, that it has had everything."""
     state, record = store.state[0], store.watchers[watcher]
     if record["state"] != TAKEN or record["doomed"] == 1 or record["owes_progress"] == 1 or state["loading"] == 1:
@@ -131,13 +129,13 @@ def settle(store: Any, watcher: int) -> bool:
 
 
 @kernel
-def first_pending(store: Any, queue: int) -> int:
+def first_pending(store: Store, queue: int) -> int:
     """The first of those that are to be asked: (0) woken by an event, (1) late. NONE: there is none."""
     return _first_of_subjects(store) if queue == 0 else int(store.state[0]["late_first"])
 
 
 @kernel
-def _first_of_subjects(store: Any) -> int:
+def _first_of_subjects(store: Store) -> int:
     """The first sleeper that misses an event of its subject."""
     state = store.state[0]
     while state["subject_first"] != NONE:
@@ -157,12 +155,12 @@ def _first_of_subjects(store: Any) -> int:
 
 
 @kernel
-def _bucket(store: Any, stream: int, watch_id: int) -> int:
+def _bucket(store: Store, stream: int, watch_id: int) -> int:
     return mix(watch_id, stream) & len(store.watchers) - 1
 
 
 @kernel
-def find(store: Any, stream: int, watch_id: int) -> int:
+def find(store: Store, stream: int, watch_id: int) -> int:
     """The watcher of a stream with an id, NONE when there is none."""
     watchers = store.watchers
     watcher = int(watchers[_bucket(store, stream, watch_id)]["bucket"]) - 1
@@ -172,7 +170,7 @@ def find(store: Any, stream: int, watch_id: int) -> int:
 
 
 @kernel
-def enter(store: Any, stream: int, watch_id: int) -> int:
+def enter(store: Store, stream: int, watch_id: int) -> int:
     """A new watcher of a stream, in no list yet, its other fields undefined; NONE when there is no place for one."""
     state, watchers = store.state[0], store.watchers
     watcher = int(state["watcher_free"])
@@ -200,7 +198,7 @@ def enter(store: Any, stream: int, watch_id: int) -> int:
 
 
 @kernel
-def free(store: Any, watcher: int) -> None:
+def free(store: Store, watcher: int) -> None:
     """A watcher is over."""
     record = store.watchers[watcher]
     unlink(store, watcher)
@@ -212,7 +210,7 @@ def free(store: Any, watcher: int) -> None:
 
 
 @kernel
-def remove(store: Any, watcher: int) -> None:
+def remove(store: Store, watcher: int) -> None:
     """Take a watcher, which is in no list and has no keys, out of its stream, and give its place back."""
     state, watchers = store.state[0], store.watchers
     record = watchers[watcher]
@@ -240,7 +238,7 @@ def remove(store: Any, watcher: int) -> None:
 
 
 @kernel
-def _pass_on_progress(store: Any, owner: Any) -> None:
+def _pass_on_progress(store: Store, owner: WatchStream) -> None:
     """A watcher that a progress answer waited for is gone: if it was the last one, another one is to give it."""
     owner["waiting"] -= 1
     other = int(owner["first"])
@@ -257,7 +255,7 @@ def _pass_on_progress(store: Any, owner: Any) -> None:
 
 
 @kernel
-def note_progress(store: Any) -> None:
+def note_progress(store: Store) -> None:
     """The data is about to be replaced: all note how far they are."""
     state = store.state[0]
     for watcher in range(state["watcher_top"]):
@@ -282,7 +280,7 @@ def note_progress(store: Any) -> None:
 
 
 @kernel
-def look_again(store: Any) -> None:
+def look_again(store: Store) -> None:
     """The data was replaced: find out when what is watched changed last."""
     for watcher in range(store.state[0]["watcher_top"]):
         record = store.watchers[watcher]

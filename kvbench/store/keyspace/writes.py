@@ -1,8 +1,7 @@
 """Put and DeleteRange, on their own or within a transaction: what they refuse, what they change, what they answer."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import changes, queries
 from kvbench.store.keyspace.attachments import find_lease
@@ -13,7 +12,7 @@ from kvbench.store.keyspace.key_values import (
     write_inner_header,
     write_key_value,
 )
-from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, OUT_OF_MEMORY
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, OUT_OF_MEMORY, Store
 from kvbench.store.keyspace.layout import is_deleted as key_is_deleted
 from kvbench.store.keyspace.layout import key_of, lease_of, newest_of, reference_at, value_at, value_bytes
 from kvbench.wire.etcd_requests import DELETE_BYTES, DELETE_NUMBERS, PUT_BYTES, PUT_NUMBERS
@@ -39,21 +38,21 @@ PREVIOUS_KV, DELETED, PREVIOUS_KVS = 2, 2, 3
 
 
 @kernel
-def live_version(store: Any, buf: Any, at: int, size: int) -> int:
+def live_version(store: Store, buf: Buffer, at: int, size: int) -> int:
     """The version that ``buf[at : at + size]`` has now, 0 when there is no such key."""
     key = changes.find_key(store, buf, at, size)
     return 0 if key == 0 or key_is_deleted(store.arena, key) else newest_of(store.arena, key)
 
 
 @kernel
-def read_put(store: Any, buf: Any, at: int, end: int) -> int:
+def read_put(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Read the PutRequest ``buf[at:end]`` into ``fields``. Returns 0 or BAD_REQUEST."""
     code = read_message(buf, at, end, PUT_NUMBERS, PUT_BYTES, store.state[0]["fields"])
     return BAD_REQUEST if code < 0 else 0
 
 
 @kernel
-def check_put(store: Any, buf: Any, at: int, end: int) -> int:
+def check_put(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Read a PutRequest into ``fields``. Returns 0, or why it cannot be done in this state."""
     fields = store.state[0]["fields"]
     if read_put(store, buf, at, end) < 0:
@@ -68,7 +67,7 @@ def check_put(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def put(store: Any, buf: Any, out: Any, to: int, limit: int, inner: bool) -> int:
+def put(store: Store, buf: Buffer, out: Buffer, to: int, limit: int, inner: bool) -> int:
     """Do the PutRequest that stands in ``fields``. Returns its response's end, NO_ROOM or OUT_OF_MEMORY.
 
     NO_ROOM: it is done all the same.
@@ -98,7 +97,7 @@ def put(store: Any, buf: Any, out: Any, to: int, limit: int, inner: bool) -> int
 
 
 @kernel
-def write_put_response(store: Any, previous: int, out: Any, to: int, limit: int, inner: bool) -> int:
+def write_put_response(store: Store, previous: int, out: Buffer, to: int, limit: int, inner: bool) -> int:
     """The PutResponse, with the version before if it is not 0. Returns its end, or NO_ROOM."""
     arena, now = store.arena, int(store.state[0]["now"])
     size = 0 if previous == 0 else key_value_bytes(arena, previous, 0)
@@ -112,7 +111,7 @@ def write_put_response(store: Any, previous: int, out: Any, to: int, limit: int,
 
 
 @kernel
-def read_delete(store: Any, buf: Any, at: int, end: int) -> int:
+def read_delete(store: Store, buf: Buffer, at: int, end: int) -> int:
     """Read a DeleteRangeRequest: its range into QUERY, prev_kv into ``fields``. Returns 0 or BAD_REQUEST."""
     fields = store.state[0]["fields"]
     if read_message(buf, at, end, DELETE_NUMBERS, DELETE_BYTES, fields) < 0:
@@ -123,7 +122,7 @@ def read_delete(store: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def delete_range(store: Any, buf: Any, out: Any, to: int, limit: int, inner: bool) -> int:
+def delete_range(store: Store, buf: Buffer, out: Buffer, to: int, limit: int, inner: bool) -> int:
     """Do what ``read_delete`` read. Returns its response's end, NO_ROOM (it is done all the same) or OUT_OF_MEMORY."""
     state, arena, query = store.state[0], store.arena, store.query[0]
     queries.collect(store, buf, int(state["now"]), len(store.found) >> 1)
@@ -137,7 +136,7 @@ def delete_range(store: Any, buf: Any, out: Any, to: int, limit: int, inner: boo
 
 
 @kernel
-def write_delete_response(store: Any, with_previous: bool, out: Any, to: int, limit: int, inner: bool) -> int:
+def write_delete_response(store: Store, with_previous: bool, out: Buffer, to: int, limit: int, inner: bool) -> int:
     """The DeleteRangeResponse for the versions in ``found``. Returns its end, or NO_ROOM."""
     arena, found, now = store.arena, store.found, int(store.state[0]["now"])
     count = int(store.query[0]["found"])

@@ -1,8 +1,7 @@
 """Appends entries to the log's ring buffer in memory, finds them there, and truncates the log."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.entries import PREFIX_BYTES, write_prefix
 from kvbench.rt.buffer import copy, store_le32, store_le64
 from kvbench.store.log.log_records import (
@@ -16,12 +15,13 @@ from kvbench.store.log.log_records import (
     RECORD_BYTES,
     SEGMENT_HEADER_BYTES,
     SEGMENT_START,
+    Log,
 )
 from kvbench.store.log.record_format import record_size, seal, segment_seed
 
 
 @kernel
-def begin(log: Any) -> None:
+def begin(log: Log) -> None:
     """A new log: its first segment is number 1, its first entry index 1."""
     state = log.state[0]
     state["first_index"] = 1
@@ -32,7 +32,7 @@ def begin(log: Any) -> None:
 
 
 @kernel
-def fits(log: Any, size: int) -> bool:
+def fits(log: Log, size: int) -> bool:
     """Whether a record of ``size`` bytes fits into the newest segment."""
     state = log.state[0]
     segment = log.segments[int(state["segment_number"]) % len(log.segments)]
@@ -40,7 +40,7 @@ def fits(log: Any, size: int) -> bool:
 
 
 @kernel
-def oldest_kept(log: Any) -> int:
+def oldest_kept(log: Log) -> int:
     """The position from which on bytes in memory must stay: not durable yet, or of an entry not released."""
     state = log.state[0]
     kept = int(state["synced"])
@@ -57,7 +57,7 @@ def oldest_kept(log: Any) -> int:
 
 
 @kernel
-def has_room(log: Any, payload_bytes: int) -> bool:
+def has_room(log: Log, payload_bytes: int) -> bool:
     """Whether an entry of that size can be appended now."""
     state = log.state[0]
     size = record_size(payload_bytes)
@@ -77,7 +77,7 @@ def has_room(log: Any, payload_bytes: int) -> bool:
 
 
 @kernel
-def has_room_for(log: Any, entries: int, payload_bytes: int) -> bool:
+def has_room_for(log: Log, entries: int, payload_bytes: int) -> bool:
     """Whether so many entries, of so many bytes in all, can be appended one after the other now.
 
     None is larger than what the log takes. When they do not all fit into the newest segment, it is reckoned that each
@@ -102,7 +102,7 @@ def has_room_for(log: Any, entries: int, payload_bytes: int) -> bool:
 
 
 @kernel
-def advance(log: Any, size: int) -> None:
+def advance(log: Log, size: int) -> None:
     """Move the log's end behind a record of ``size`` bytes."""
     state = log.state[0]
     start = int(state["position"])
@@ -114,7 +114,7 @@ def advance(log: Any, size: int) -> None:
 
 
 @kernel
-def open_segment(log: Any, base_term: int) -> None:
+def open_segment(log: Log, base_term: int) -> None:
     """Begin the next segment: its header becomes the log's last record. ``base_term``: see SEGMENT_HEADER."""
     state = log.state[0]
     number = int(state["segment_number"])
@@ -148,7 +148,7 @@ def open_segment(log: Any, base_term: int) -> None:
 
 
 @kernel
-def mark_land(log: Any, index: int, offset: int) -> None:
+def mark_land(log: Log, index: int, offset: int) -> None:
     """Note where the entry about to be appended lies, if the last landmark is far away or in another segment."""
     state = log.state[0]
     number = int(state["segment_number"])
@@ -166,7 +166,7 @@ def mark_land(log: Any, index: int, offset: int) -> None:
 
 
 @kernel
-def reserve(log: Any, index: int, payload_bytes: int) -> int:
+def reserve(log: Log, index: int, payload_bytes: int) -> int:
     """Make room for an entry: where in the ring its record goes, or NO_ROOM, OUT_OF_ORDER."""
     state = log.state[0]
     if index != int(state["last_index"]) + 1:
@@ -187,7 +187,7 @@ def reserve(log: Any, index: int, payload_bytes: int) -> int:
 
 
 @kernel
-def finish(log: Any, index: int, term: int, payload_bytes: int) -> None:
+def finish(log: Log, index: int, term: int, payload_bytes: int) -> None:
     """The payload is in its place: complete the record and move on."""
     state = log.state[0]
     position = int(state["position"])
@@ -215,7 +215,7 @@ def finish(log: Any, index: int, term: int, payload_bytes: int) -> None:
 
 
 @kernel
-def append(log: Any, index: int, term: int, buf: Any, at: int, size: int) -> int:
+def append(log: Log, index: int, term: int, buf: Buffer, at: int, size: int) -> int:
     """Append entry ``index`` (last_index + 1) with the ``size`` bytes at ``buf[at]`` as its payload.
 
     Returns 0, NO_ROOM (nothing is changed; try again when something was synced or released), or OUT_OF_ORDER.
@@ -230,7 +230,7 @@ def append(log: Any, index: int, term: int, buf: Any, at: int, size: int) -> int
 
 @kernel
 def append_request(
-    log: Any,
+    log: Log,
     index: int,
     term: int,
     kind: int,
@@ -239,7 +239,7 @@ def append_request(
     request: int,
     time_ns: int,
     lease_id: int,
-    buf: Any,
+    buf: Buffer,
     at: int,
     size: int,
 ) -> int:
@@ -254,7 +254,7 @@ def append_request(
 
 
 @kernel
-def truncate(log: Any, index: int) -> None:
+def truncate(log: Log, index: int) -> None:
     """Forget entries ``index`` and above (index > 0): what is appended next replaces them, in memory and on disk.
 
     ``last_term`` is not known then until the next append, unless the entry before is in memory; else it is -1.
@@ -277,14 +277,14 @@ def truncate(log: Any, index: int) -> None:
 
 
 @kernel
-def release(log: Any, index: int) -> None:
+def release(log: Log, index: int) -> None:
     """Entries up to ``index`` may leave memory once they are durable; they stay until their room is needed."""
     state = log.state[0]
     state["released"] = max(int(state["released"]), min(index, int(state["last_index"])))
 
 
 @kernel
-def payload_of(log: Any, index: int) -> int:
+def payload_of(log: Log, index: int) -> int:
     """Find an entry in memory: its payload is ``ring[found_at : found_at + found_bytes]``, its term ``found_term``.
 
     It stays there until the next append. Returns 0, NOT_IN_MEMORY, COMPACTED, or NO_ENTRY.

@@ -1,14 +1,12 @@
 """Says which bytes of the log to write next, and how far the log is durable. Does no IO itself."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.log.append import open_segment
-from kvbench.store.log.log_records import COMPACTED, NO_ENTRY, NO_ROOM, SEGMENT_START
+from kvbench.store.log.log_records import COMPACTED, NO_ENTRY, NO_ROOM, SEGMENT_START, Log
 
 
 @kernel
-def next_write(log: Any) -> int:
+def next_write(log: Log) -> int:
     """Bytes of the next span to write, given out once, in order; 0: nothing now.
 
     They are ``ring[write_at : write_at + bytes]`` and go to ``write_offset`` of segment ``write_number``. Once they and
@@ -39,7 +37,7 @@ def next_write(log: Any) -> int:
 
 
 @kernel
-def synced(log: Any, position: int) -> None:
+def synced(log: Log, position: int) -> None:
     """Everything before ``position`` (a ``write_end``) is durable: moves ``durable_index`` and ``durable_term``."""
     state = log.state[0]
     if position <= int(state["synced"]):
@@ -54,7 +52,7 @@ def synced(log: Any, position: int) -> None:
 
 
 @kernel
-def wanted_segment(log: Any) -> int:
+def wanted_segment(log: Log) -> int:
     """The number of a segment that should be made now, asked for once; 0: none. One is made ahead of need."""
     state = log.state[0]
     asked = int(state["asked_number"])
@@ -65,21 +63,21 @@ def wanted_segment(log: Any) -> int:
 
 
 @kernel
-def segment_ready(log: Any, number: int) -> None:
+def segment_ready(log: Log, number: int) -> None:
     """The file of segment ``number`` exists under its name, full of zeros, and is durable."""
     state = log.state[0]
     state["ready_number"] = max(int(state["ready_number"]), number)
 
 
 @kernel
-def segment_failed(log: Any) -> None:
+def segment_failed(log: Log) -> None:
     """Segments asked for and not made since will be asked for again."""
     state = log.state[0]
     state["asked_number"] = int(state["ready_number"])
 
 
 @kernel
-def drop_segment(log: Any, index: int) -> int:
+def drop_segment(log: Log, index: int) -> int:
     """The number of the oldest segment if only entries up to ``index`` are in it, else 0.
 
     ``index`` must be covered by a durable snapshot. The log begins behind the segment then, whose file may be deleted;
@@ -105,7 +103,7 @@ def drop_segment(log: Any, index: int) -> int:
 
 
 @kernel
-def restart(log: Any, index: int, term: int) -> int:
+def restart(log: Log, index: int, term: int) -> int:
     """Begin anew behind entry ``index``, which a durable snapshot holds; everything else is forgotten.
 
     Returns 0; or NO_ROOM: not all that was appended is durable yet, or there are too many segments. The old segments
@@ -121,7 +119,7 @@ def restart(log: Any, index: int, term: int) -> int:
 
 
 @kernel
-def forget(log: Any, index: int, term: int) -> None:
+def forget(log: Log, index: int, term: int) -> None:
     """No entries, in memory or known on disk; the next one is the one behind ``index``."""
     state = log.state[0]
     state["last_index"] = index
@@ -135,7 +133,7 @@ def forget(log: Any, index: int, term: int) -> None:
 
 
 @kernel
-def find_on_disk(log: Any, index: int) -> int:
+def find_on_disk(log: Log, index: int) -> int:
     """Find an entry that is durable: read segment ``found_number`` from ``found_offset`` on, record by record.
 
     ``found_checksum`` is the checksum of the record before. The entry is in that segment, at most ``landmark_bytes``

@@ -9,12 +9,12 @@ begin plus the offset in it. Positions only grow, also when entries are replaced
 """
 
 from enum import IntEnum
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 import numpy as np
-import numpy.typing as npt
 
 from kvbench.jit import bundle
+from kvbench.jit.records import Buffer, Int64, Table, UInt32, dtype_of, new_table
 
 FORMAT = 1
 """Version of everything in a member's folder. A higher one is refused."""
@@ -27,40 +27,42 @@ SPARSE = 1 << 31
 zeros does not show that it was never written."""
 PAYLOAD_BYTES_MAX = SPARSE - 1
 
-RECORD = np.dtype(
-    [
-        ("checksum", np.uint32),  # of the rest of this header; its seed says where in which log it belongs
-        ("content_checksum", np.uint32),  # of payload and padding; seed: the checksum of the record before
-        ("bytes", np.uint32),  # of the payload; SPARSE
-        ("unsynced", np.uint32),  # how much of the log before it was not known to be durable, in units of 8 bytes
-        ("index", np.int64),  # 0: a segment's header
-        ("term", np.int64),
-    ],
-    align=True,
-)
-"""Header of a record. Both checksums are CRC32C, and together they cover every byte.
 
-``checksum`` is seeded with the segment's seed (``record.segment_seed``) and the offset, so bytes that look like a
-record but were not written here as one do not pass. ``content_checksum`` chains: a record fits behind one record only.
-``unsynced`` tells recovery what must be whole: all that was durable when a later record was made.
-"""
+class RecordHeader(TypedDict):
+    """Header of a record. Both checksums are CRC32C, and together they cover every byte.
+
+    ``checksum`` is seeded with the segment's seed (``record.segment_seed``) and the offset, so bytes that look like a
+    record but were not written here as one do not pass. ``content_checksum`` chains: a record fits behind one record
+    only. ``unsynced`` tells recovery what must be whole: all that was durable when a later record was made.
+    """
+
+    checksum: UInt32  # of the rest of this header; its seed says where in which log it belongs
+    content_checksum: UInt32  # of payload and padding; seed: the checksum of the record before
+    bytes: UInt32  # of the payload; SPARSE
+    unsynced: UInt32  # how much of the log before it was not known to be durable, in units of 8 bytes
+    index: Int64  # 0: a segment's header
+    term: Int64
+
+
+RECORD = dtype_of(RecordHeader)
 RECORD_BYTES = 32
 
-SEGMENT_HEADER = np.dtype(
-    [
-        ("format", np.uint32),
-        ("previous_checksum", np.uint32),  # of the last record of the segment before
-        ("cluster", np.int64),
-        ("member", np.int64),
-        ("number", np.int64),
-        ("first_index", np.int64),  # of the entry that was to come next
-        ("begin", np.int64),  # position of the segment's first byte
-        ("segment_bytes", np.int64),  # size of the file
-        ("base_term", np.int64),  # not 0: the log begins anew here, behind a snapshot whose last entry had this term
-    ],
-    align=True,
-)
-"""Payload of a segment's first record, whose content checksum is seeded with 0."""
+
+class SegmentHeader(TypedDict):
+    """Payload of a segment's first record, whose content checksum is seeded with 0."""
+
+    format: UInt32
+    previous_checksum: UInt32  # of the last record of the segment before
+    cluster: Int64
+    member: Int64
+    number: Int64
+    first_index: Int64  # of the entry that was to come next
+    begin: Int64  # position of the segment's first byte
+    segment_bytes: Int64  # size of the file
+    base_term: Int64  # not 0: the log begins anew here, behind a snapshot whose last entry had this term
+
+
+SEGMENT_HEADER = dtype_of(SegmentHeader)
 SEGMENT_HEADER_BYTES = 64
 SEGMENT_START = 104
 """Offset of a segment's first entry: RECORD, SEGMENT_HEADER, padding."""
@@ -137,108 +139,117 @@ class LogDamage(IntEnum):
     LOST_END,
 ) = (int(code) for code in LogDamage)
 
-ENTRY_PLACE = np.dtype([("position", np.int64), ("bytes", np.int64), ("term", np.int64)], align=True)
-"""An entry in memory: its record's position, and its payload's length."""
 
-SEGMENT = np.dtype(
-    [
-        ("begin", np.int64),  # position of the file's first byte
-        ("end", np.int64),  # position behind its last record; of the newest segment: see LOG.position
-        ("bytes", np.int64),  # size of the file
-        ("first_index", np.int64),  # of the entry that was to come when it began
-        ("seed", np.int64),
-    ],
-    align=True,
-)
-"""A segment; segment n lies at n % capacity."""
+class EntryPlace(TypedDict):
+    """An entry in memory: its record's position, and its payload's length."""
 
-LANDMARK = np.dtype(
-    [
-        ("index", np.int64),
-        ("number", np.int64),  # segment
-        ("offset", np.int64),
-        ("previous_checksum", np.int64),  # of the record before, which seeds this one's content checksum
-    ],
-    align=True,
-)
-"""Where on disk an entry's record is. The first entry of each segment has one, and one every ``landmark_bytes``."""
+    position: Int64
+    bytes: Int64
+    term: Int64
 
-LOG = np.dtype(
-    [
-        ("cluster", np.int64),
-        ("member", np.int64),
-        ("segment_bytes", np.int64),  # of new segments
-        ("ring_bytes", np.int64),
-        ("record_bytes_max", np.int64),
-        ("landmark_bytes", np.int64),
-        ("first_index", np.int64),  # of the oldest entry that the log has (last_index + 1: none)
-        ("last_index", np.int64),
-        ("last_term", np.int64),
-        ("memory_first", np.int64),  # entries memory_first .. last_index are in memory
-        ("released", np.int64),  # entries up to this index may leave memory once they are durable
-        ("durable_index", np.int64),  # the last entry that, with all before it, is durable
-        ("durable_term", np.int64),
-        ("position", np.int64),  # where the next record goes
-        ("handed", np.int64),  # ``next_write`` gave out everything before
-        ("synced", np.int64),  # everything before is durable
-        ("checksum", np.int64),  # of the last record
-        ("lap_end", np.int64),  # end of the last record that reaches the end of the ring
-        ("segment_number", np.int64),  # the newest segment, 0: none yet
-        ("segment_first", np.int64),  # the oldest segment
-        ("handed_number", np.int64),  # the segment that ``handed`` is in
-        ("ready_number", np.int64),  # files up to this number exist
-        ("asked_number", np.int64),  # files up to this number were asked for
-        ("landmark_first", np.int64),  # counts; landmark k lies at k % capacity
-        ("landmark_end", np.int64),
-        # what ``next_write`` found
-        ("write_number", np.int64),  # segment
-        ("write_offset", np.int64),
-        ("write_at", np.int64),  # in the ring
-        ("write_end", np.int64),  # position behind it: what to tell ``synced``
-        # what ``payload_of``, ``find_on_disk`` found
-        ("found_at", np.int64),  # the payload in the ring
-        ("found_bytes", np.int64),
-        ("found_term", np.int64),
-        ("found_number", np.int64),
-        ("found_offset", np.int64),
-        ("found_checksum", np.int64),
-        # what ``read_record`` read
-        ("record_index", np.int64),  # 0: a segment's header
-        ("record_term", np.int64),
-        ("record_at", np.int64),  # the payload in the buffer given
-        ("record_bytes", np.int64),
-        ("record_sparse", np.int64),  # 1: SPARSE
-        ("record_checksum", np.int64),
-        ("record_unsynced", np.int64),  # how many bytes before it were not known to be durable when it was made
-        # recovery
-        ("snapshot_index", np.int64),
-        ("snapshot_term", np.int64),
-        ("snapshot_met", np.int64),  # the term of the log's entry ``snapshot_index``, 0: not met
-    ],
-    align=True,
-)
-"""Everything about a log that has one value.
 
-Its positions count bytes from the first segment's beginning: ``synced`` <= ``handed`` <= ``position``. The ring holds
-the last ``ring_bytes`` before ``position``, of which those from append.oldest_kept on are still needed.
-"""
+ENTRY_PLACE = dtype_of(EntryPlace)
+
+
+class Segment(TypedDict):
+    """A segment; segment n lies at n % capacity."""
+
+    begin: Int64  # position of the file's first byte
+    end: Int64  # position behind its last record; of the newest segment: see LOG.position
+    bytes: Int64  # size of the file
+    first_index: Int64  # of the entry that was to come when it began
+    seed: Int64
+
+
+SEGMENT = dtype_of(Segment)
+
+
+class Landmark(TypedDict):
+    """Where on disk an entry's record is. The first entry of each segment has one, and one every ``landmark_bytes``."""
+
+    index: Int64
+    number: Int64  # segment
+    offset: Int64
+    previous_checksum: Int64  # of the record before, which seeds this one's content checksum
+
+
+LANDMARK = dtype_of(Landmark)
+
+
+class LogState(TypedDict):
+    """Everything about a log that has one value.
+
+    Its positions count bytes from the first segment's beginning: ``synced`` <= ``handed`` <= ``position``. The ring
+    holds the last ``ring_bytes`` before ``position``, of which those from append.oldest_kept on are still needed.
+    """
+
+    cluster: Int64
+    member: Int64
+    segment_bytes: Int64  # of new segments
+    ring_bytes: Int64
+    record_bytes_max: Int64
+    landmark_bytes: Int64
+    first_index: Int64  # of the oldest entry that the log has (last_index + 1: none)
+    last_index: Int64
+    last_term: Int64
+    memory_first: Int64  # entries memory_first .. last_index are in memory
+    released: Int64  # entries up to this index may leave memory once they are durable
+    durable_index: Int64  # the last entry that, with all before it, is durable
+    durable_term: Int64
+    position: Int64  # where the next record goes
+    handed: Int64  # ``next_write`` gave out everything before
+    synced: Int64  # everything before is durable
+    checksum: Int64  # of the last record
+    lap_end: Int64  # end of the last record that reaches the end of the ring
+    segment_number: Int64  # the newest segment, 0: none yet
+    segment_first: Int64  # the oldest segment
+    handed_number: Int64  # the segment that ``handed`` is in
+    ready_number: Int64  # files up to this number exist
+    asked_number: Int64  # files up to this number were asked for
+    landmark_first: Int64  # counts; landmark k lies at k % capacity
+    landmark_end: Int64
+    # what ``next_write`` found
+    write_number: Int64  # segment
+    write_offset: Int64
+    write_at: Int64  # in the ring
+    write_end: Int64  # position behind it: what to tell ``synced``
+    # what ``payload_of``, ``find_on_disk`` found
+    found_at: Int64  # the payload in the ring
+    found_bytes: Int64
+    found_term: Int64
+    found_number: Int64
+    found_offset: Int64
+    found_checksum: Int64
+    # what ``read_record`` read
+    record_index: Int64  # 0: a segment's header
+    record_term: Int64
+    record_at: Int64  # the payload in the buffer given
+    record_bytes: Int64
+    record_sparse: Int64  # 1: SPARSE
+    record_checksum: Int64
+    record_unsynced: Int64  # how many bytes before it were not known to be durable when it was made
+    # recovery
+    snapshot_index: Int64
+    snapshot_term: Int64
+    snapshot_met: Int64  # the term of the log's entry ``snapshot_index``, 0: not met
+
+
+LOG = dtype_of(LogState)
 
 
 @bundle
 class Log(NamedTuple):
     """A member's log."""
 
-    state: npt.NDArray[np.void]
-    """LOG[1]"""
-    ring: npt.NDArray[np.uint8]
+    state: Table[LogState]
+    """One row"""
+    ring: Buffer
     """uint8[ring_bytes + record_bytes_max]: the record at position p lies at p % ring_bytes, in one piece."""
-    places: npt.NDArray[np.void]
-    """ENTRY_PLACE[n]: entry i lies at i % n"""
-    segments: npt.NDArray[np.void]
-    """SEGMENT[n]"""
-    landmarks: npt.NDArray[np.void]
-    """LANDMARK[n]"""
-    scratch: npt.NDArray[np.uint8]
+    places: Table[EntryPlace]
+    """n rows: entry i lies at i % n"""
+    segments: Table[Segment]
+    landmarks: Table[Landmark]
+    scratch: Buffer
     """uint8[64]"""
 
 
@@ -265,7 +276,7 @@ def new_log(
         raise ValueError(f"segments of {segment_bytes} bytes, which must be a multiple of 512, hold no largest record")
     if ring_bytes % ALIGNMENT or ring_bytes < SEGMENT_START + 2 * record_bytes_max:
         raise ValueError(f"{ring_bytes} bytes of memory, which must be a multiple of 8, hold no two largest records")
-    state = np.zeros(1, LOG)
+    state = new_table(LogState, 1)
     state["cluster"], state["member"] = cluster, member
     state["segment_bytes"], state["ring_bytes"] = segment_bytes, ring_bytes
     state["record_bytes_max"], state["landmark_bytes"] = record_bytes_max, landmark_bytes
@@ -273,8 +284,8 @@ def new_log(
     return Log(
         state,
         ring,
-        np.zeros(entries, ENTRY_PLACE),
-        np.zeros(segments, SEGMENT),
-        np.zeros(landmarks, LANDMARK),
+        new_table(EntryPlace, entries),
+        new_table(Segment, segments),
+        new_table(Landmark, landmarks),
         np.zeros(64, np.uint8),
     )

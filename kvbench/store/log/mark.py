@@ -9,31 +9,30 @@ with entry 90, entries 91 to 100 are lost, ``behind_until`` becomes 100, and unt
 nobody its vote.
 """
 
-from typing import Any
-
-import numpy as np
+from typing import TypedDict
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int64, Table, dtype_of, new_table
 from kvbench.rt.buffer import fill, load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.log_records import BAD_HEADER, BLANK, FOREIGN, FORMAT, NEWER_FORMAT, SECTOR_BYTES, Log, LogDamage
 from kvbench.store.log.record_format import is_zero
 
-MARK = np.dtype(
-    [
-        ("sequence", np.int64),  # of the mark: the highest is the newest
-        ("boot", np.int64),  # how often the member was started
-        ("term", np.int64),
-        ("vote", np.int64),  # position of the member voted for in ``term``, -1: none
-        ("acknowledged", np.int64),  # index up to which entries were known to be committed, and durable here
-        ("position", np.int64),  # of the log's end, as far as it was durable
-        ("behind_until", np.int64),  # not 0: the log lost entries; no vote before it reaches this index
-        ("disk_alarm", np.int64),  # 1: the member raised NOSPACE because its disk was full, and is to take it back
-        ("durable", np.int64),  # index of the last entry before ``position``
-    ],
-    align=True,
-)
+
+class Mark(TypedDict):
+    sequence: Int64  # of the mark: the highest is the newest
+    boot: Int64  # how often the member was started
+    term: Int64
+    vote: Int64  # position of the member voted for in ``term``, -1: none
+    acknowledged: Int64  # index up to which entries were known to be committed, and durable here
+    position: Int64  # of the log's end, as far as it was durable
+    behind_until: Int64  # not 0: the log lost entries; no vote before it reaches this index
+    disk_alarm: Int64  # 1: the member raised NOSPACE because its disk was full, and is to take it back
+    durable: Int64  # index of the last entry before ``position``
+
+
+MARK = dtype_of(Mark)
 MARK_BYTES = SECTOR_BYTES
 """Of one copy."""
 COPIES = 2
@@ -41,15 +40,15 @@ _FIELDS_AT = 24
 """Before the fields: checksum, format, cluster, member."""
 
 
-def new_mark() -> Any:
+def new_mark() -> Table[Mark]:
     """MARK[1] of a member that was never started."""
-    mark = np.zeros(1, MARK)
+    mark = new_table(Mark, 1)
     mark["vote"] = -1
     return mark
 
 
 @kernel
-def write_mark(log: Any, mark: Any, buf: Any, at: int) -> None:
+def write_mark(log: Log, mark: Table[Mark], buf: Buffer, at: int) -> None:
     """Number the mark (MARK[1]), add what the log knows, and write its MARK_BYTES.
 
     The caller has set term, vote, acknowledged and disk_alarm; the log's durable end goes into it, and
@@ -80,7 +79,7 @@ def write_mark(log: Any, mark: Any, buf: Any, at: int) -> None:
 
 
 @kernel
-def read_mark(log: Any, mark: Any, buf: Any, at: int) -> int:
+def read_mark(log: Log, mark: Table[Mark], buf: Buffer, at: int) -> int:
     """Read one copy into MARK[1]: 0, BLANK, BAD_HEADER, FOREIGN or NEWER_FORMAT (``mark`` is unchanged then)."""
     state = log.state[0]
     if is_zero(buf, at, at + MARK_BYTES):
@@ -105,7 +104,7 @@ def read_mark(log: Any, mark: Any, buf: Any, at: int) -> int:
     return 0
 
 
-def newest_mark(log: Log, buf: Any) -> Any:
+def newest_mark(log: Log, buf: Buffer) -> Table[Mark]:
     """The newest of the copies in a mark's file, MARK[1]. Raises Damage when there is none that can be read."""
     newest = None
     damage = Damage("mark", 0, 0, LogDamage.INCOMPLETE)

@@ -1,8 +1,7 @@
 """Encodes and verifies one log record: header, checksums, payload and padding."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import fill, load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.log_records import (
@@ -16,6 +15,7 @@ from kvbench.store.log.log_records import (
     RECORD_BYTES,
     SECTOR_BYTES,
     SPARSE,
+    Log,
 )
 
 _SIGN = -(1 << 63)
@@ -28,13 +28,13 @@ def record_size(payload_bytes: int) -> int:
 
 
 @kernel
-def payload_bytes(buf: Any, at: int) -> int:
+def payload_bytes(buf: Buffer, at: int) -> int:
     """What the header at ``at`` says of its record's payload, without a check."""
     return load_le32(buf, at + 8) & PAYLOAD_BYTES_MAX
 
 
 @kernel
-def segment_seed(log: Any, number: int) -> int:
+def segment_seed(log: Log, number: int) -> int:
     """What the checksums of a segment's record headers are seeded with, before the offset goes in."""
     state = log.state[0]
     store_le64(log.scratch, 0, int(state["cluster"]))
@@ -56,7 +56,7 @@ def first_sector(offset: int) -> int:
 
 
 @kernel
-def is_sparse(buf: Any, at: int, offset: int, size: int) -> bool:
+def is_sparse(buf: Buffer, at: int, offset: int, size: int) -> bool:
     """Whether some whole sector of a record has at most one bit set; the record is at ``offset`` of its file.
 
     Its header is there as far as it may be in such a sector: index and term. Sectors with padding have more bits.
@@ -79,7 +79,15 @@ def is_sparse(buf: Any, at: int, offset: int, size: int) -> bool:
 
 @kernel
 def seal(
-    buf: Any, at: int, payload_bytes: int, seed: int, offset: int, previous: int, unsynced: int, index: int, term: int
+    buf: Buffer,
+    at: int,
+    payload_bytes: int,
+    seed: int,
+    offset: int,
+    previous: int,
+    unsynced: int,
+    index: int,
+    term: int,
 ) -> int:
     """Write the header and padding of a record whose payload is in its place already; returns its checksum.
 
@@ -100,7 +108,7 @@ def seal(
 
 
 @kernel
-def is_zero(buf: Any, at: int, end: int) -> bool:
+def is_zero(buf: Buffer, at: int, end: int) -> bool:
     """Whether bytes ``at`` to ``end`` are all zeros."""
     while at + 8 <= end:
         if load_le64(buf, at) != 0:
@@ -114,7 +122,7 @@ def is_zero(buf: Any, at: int, end: int) -> bool:
 
 
 @kernel
-def read_header(log: Any, seed: int, offset: int, buf: Any, at: int) -> int:
+def read_header(log: Log, seed: int, offset: int, buf: Buffer, at: int) -> int:
     """Check the header at ``at`` (all of it is there), and set ``record_*`` from it. Returns 0, BLANK, BAD_HEADER."""
     if is_zero(buf, at, at + RECORD_BYTES):
         return BLANK
@@ -133,7 +141,7 @@ def read_header(log: Any, seed: int, offset: int, buf: Any, at: int) -> int:
 
 
 @kernel
-def read_record(log: Any, seed: int, offset: int, previous: int, buf: Any, at: int, end: int) -> int:
+def read_record(log: Log, seed: int, offset: int, previous: int, buf: Buffer, at: int, end: int) -> int:
     """Read the record at ``at``: sets ``record_*`` and returns its size.
 
     ``seed`` is the segment's (0 for the segment's header), ``offset`` the record's in it, ``previous`` the checksum of

@@ -4,9 +4,8 @@
 What it stopped at is judged in ``tail``; ``replay`` drives all of it.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import load_le32, load_le64
 from kvbench.store.log.append import mark_land, truncate
 from kvbench.store.log.durability import forget, restart
@@ -22,12 +21,13 @@ from kvbench.store.log.log_records import (
     NO_ROOM,
     SEGMENT_HEADER_BYTES,
     WRONG_NUMBER,
+    Log,
 )
 from kvbench.store.log.record_format import read_record, segment_seed
 
 
 @kernel
-def begin_recovery(log: Any, snapshot_index: int, snapshot_term: int) -> None:
+def begin_recovery(log: Log, snapshot_index: int, snapshot_term: int) -> None:
     """A log of which nothing is known yet but the snapshot (0, 0: none) that its member has."""
     state = log.state[0]
     forget(log, 0, 0)
@@ -41,7 +41,7 @@ def begin_recovery(log: Any, snapshot_index: int, snapshot_term: int) -> None:
 
 
 @kernel
-def check_segment(log: Any, number: int, buf: Any, at: int, size: int) -> int:
+def check_segment(log: Log, number: int, buf: Buffer, at: int, size: int) -> int:
     """Whether the header just read (its payload at ``at``) is that of segment ``number``: 0 or a LogDamage."""
     state = log.state[0]
     if int(state["record_bytes"]) < 4 or int(state["record_index"]) != 0:
@@ -67,7 +67,7 @@ def check_segment(log: Any, number: int, buf: Any, at: int, size: int) -> int:
 
 
 @kernel
-def recover_segment(log: Any, number: int, buf: Any, at: int, end: int, file_bytes: int) -> int:
+def recover_segment(log: Log, number: int, buf: Buffer, at: int, end: int, file_bytes: int) -> int:
     """Take up segment ``number``, whose file begins with ``buf[at:end]``: its header record's size, or a LogDamage."""
     state = log.state[0]
     size = read_record(log, 0, 0, 0, buf, at, end)
@@ -105,7 +105,7 @@ def recover_segment(log: Any, number: int, buf: Any, at: int, end: int, file_byt
 
 
 @kernel
-def recover_record(log: Any, buf: Any, at: int, end: int) -> int:
+def recover_record(log: Log, buf: Buffer, at: int, end: int) -> int:
     """Take up the record at ``at``, the next one of the segment whose file ends at ``buf[end]``.
 
     Returns its size, with ``record_*`` set (the entry replaces those from ``record_index`` on); or a LogDamage.
@@ -134,7 +134,7 @@ def recover_record(log: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def recover_records(log: Any, buf: Any, at: int, end: int) -> int:
+def recover_records(log: Log, buf: Buffer, at: int, end: int) -> int:
     """``recover_record`` until it stops: the LogDamage (BLANK included) that it stopped at."""
     while True:
         size = recover_record(log, buf, at, end)
@@ -144,7 +144,7 @@ def recover_records(log: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def end_recovery(log: Any, ready_number: int) -> int:
+def end_recovery(log: Log, ready_number: int) -> int:
     """All that was taken up is durable, and files exist up to segment ``ready_number``: the log goes on behind it.
 
     A log that ends before the snapshot, or that holds another entry than the snapshot's last one, begins anew behind

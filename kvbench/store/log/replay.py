@@ -5,11 +5,12 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 import numpy as np
 
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import load_le64
+from kvbench.store.log import log_records
 from kvbench.store.log.append import begin
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.log_records import BLANK, INCOMPLETE, NO_ROOM, RECORD_BYTES, SEGMENT_HEADER, Log, LogDamage
@@ -31,7 +32,7 @@ class Segment:
 
     number: int
     file_bytes: int
-    read: Callable[[Any, int], None]
+    read: Callable[[Buffer, int], None]
     """(buf, offset): fills a uint8 array with the file's content from ``offset`` on; zeros behind its end."""
 
 
@@ -57,7 +58,7 @@ class Replayed:
     """The position up to which the mark knows the log to have been durable."""
 
 
-Scan = Callable[[Any, int, int], int]
+Scan = Callable[[Buffer, int, int], int]
 """(buf, at, end): takes up records until one cannot be, and returns the LogDamage: ``recover_records`` of a log."""
 
 
@@ -105,7 +106,7 @@ def replay(
 class _Replay:
     """A replay under way."""
 
-    def __init__(self, log: Log, segments: Sequence[Segment], window: Any, scan: Scan, marked: int) -> None:
+    def __init__(self, log: Log, segments: Sequence[Segment], window: Buffer, scan: Scan, marked: int) -> None:
         self.log, self.segments, self.window, self.scan, self.marked = log, segments, window, scan, marked
         self.state = log.state[0]
 
@@ -157,7 +158,7 @@ class _Replay:
             base, at, end = offset, 0, min(size - offset, len(window))
             segment.read(window[kept:end], base + kept)
 
-    def whole(self, segment: Segment) -> Any:
+    def whole(self, segment: Segment) -> Buffer:
         """All bytes of a segment."""
         buffer = np.zeros(max(segment.file_bytes, 1), np.uint8)
         segment.read(buffer[: segment.file_bytes], 0)
@@ -173,7 +174,7 @@ class _Replay:
             offset += size
         return True
 
-    def newest(self) -> Any:
+    def newest(self) -> log_records.Segment:
         """The SEGMENT that was taken up last."""
         return self.log.segments[int(self.state["segment_number"]) % len(self.log.segments)]
 

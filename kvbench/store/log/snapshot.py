@@ -4,11 +4,10 @@ Each checksum is seeded with the one before, so frames cannot be missing, double
 the store's business.
 """
 
-from typing import Any
-
-import numpy as np
+from typing import TypedDict
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Int64, Table, dtype_of, new_table
 from kvbench.rt.buffer import load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.log_records import BAD_CONTENT, BAD_HEADER, FORMAT, NEWER_FORMAT
@@ -21,34 +20,37 @@ FRAME_BYTES = 8
 TRAILER_BYTES = 24
 """A frame header with 0 bytes, then how many frames and how many bytes of payload there were."""
 
-STREAM = np.dtype(
-    [
-        ("cluster", np.int64),
-        ("index", np.int64),  # of the last entry that the state holds
-        ("term", np.int64),  # of that entry
-        ("revision", np.int64),
-        ("checksum", np.int64),  # the last one
-        ("frames", np.int64),
-        ("payload_bytes", np.int64),
-        ("frame_bytes_max", np.int64),  # reading: a longer payload is damage
-        ("frame_at", np.int64),  # reading: the frame's payload in the buffer
-        ("frame_bytes", np.int64),
-        ("finished", np.int64),  # reading: 1 once the trailer was read; nothing follows it
-    ],
-    align=True,
-)
-"""A snapshot being written or read."""
+
+class SnapshotStream(TypedDict):
+    """A snapshot being written or read."""
+
+    cluster: Int64
+    index: Int64  # of the last entry that the state holds
+    term: Int64  # of that entry
+    revision: Int64
+    checksum: Int64  # the last one
+    frames: Int64
+    payload_bytes: Int64
+    frame_bytes_max: Int64  # reading: a longer payload is damage
+    frame_at: Int64  # reading: the frame's payload in the buffer
+    frame_bytes: Int64
+    finished: Int64  # reading: 1 once the trailer was read; nothing follows it
 
 
-def new_stream(frame_bytes_max: int = 1 << 20) -> Any:
+STREAM = dtype_of(SnapshotStream)
+
+
+def new_stream(frame_bytes_max: int = 1 << 20) -> Table[SnapshotStream]:
     """STREAM[1]"""
-    stream = np.zeros(1, STREAM)
+    stream = new_table(SnapshotStream, 1)
     stream["frame_bytes_max"] = frame_bytes_max
     return stream
 
 
 @kernel
-def begin_snapshot(stream: Any, buf: Any, at: int, cluster: int, index: int, term: int, revision: int) -> int:
+def begin_snapshot(
+    stream: Table[SnapshotStream], buf: Buffer, at: int, cluster: int, index: int, term: int, revision: int
+) -> int:
     """Write a snapshot's header: HEADER_BYTES."""
     record = stream[0]
     store_le64(buf, at, MAGIC)
@@ -72,7 +74,7 @@ def begin_snapshot(stream: Any, buf: Any, at: int, cluster: int, index: int, ter
 
 
 @kernel
-def seal_frame(stream: Any, buf: Any, at: int, size: int) -> int:
+def seal_frame(stream: Table[SnapshotStream], buf: Buffer, at: int, size: int) -> int:
     """Complete the frame at ``at`` whose payload (``size`` > 0 bytes) lies behind its FRAME_BYTES; returns its size."""
     record = stream[0]
     store_le32(buf, at + 4, size)
@@ -84,7 +86,7 @@ def seal_frame(stream: Any, buf: Any, at: int, size: int) -> int:
 
 
 @kernel
-def end_snapshot(stream: Any, buf: Any, at: int) -> int:
+def end_snapshot(stream: Table[SnapshotStream], buf: Buffer, at: int) -> int:
     """Write the trailer: TRAILER_BYTES."""
     record = stream[0]
     store_le32(buf, at + 4, 0)
@@ -97,7 +99,7 @@ def end_snapshot(stream: Any, buf: Any, at: int) -> int:
 
 
 @kernel
-def read_snapshot_header(stream: Any, buf: Any, at: int, end: int) -> int:
+def read_snapshot_header(stream: Table[SnapshotStream], buf: Buffer, at: int, end: int) -> int:
     """Read the header at ``at``: HEADER_BYTES, 0 (more bytes are needed), BAD_HEADER, NEWER_FORMAT."""
     if end - at < HEADER_BYTES:
         return 0
@@ -121,7 +123,7 @@ def read_snapshot_header(stream: Any, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def read_frame(stream: Any, buf: Any, at: int, end: int) -> int:
+def read_frame(stream: Table[SnapshotStream], buf: Buffer, at: int, end: int) -> int:
     """Read the frame at ``at``: its size, with ``frame_at`` and ``frame_bytes`` set; 0: more bytes are needed.
 
     The trailer is a frame of 0 bytes that sets ``finished``. Damage: BAD_HEADER (a length that cannot be, a trailer

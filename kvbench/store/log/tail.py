@@ -9,9 +9,8 @@ A single flipped bit is always damage: where a torn record could be told from on
 zeros anyway, the checksum decides, which one flipped bit alone would explain.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import load_le32, load_le64
 from kvbench.rt.crc32c import POLYNOMIAL, crc32c
 from kvbench.store.log.log_records import (
@@ -25,6 +24,7 @@ from kvbench.store.log.log_records import (
     SPARSE,
     STRAY_BITS,
     TORN,
+    Log,
 )
 from kvbench.store.log.record_format import first_sector, has_one_bit, is_zero, read_header, record_size, segment_seed
 
@@ -41,7 +41,7 @@ def one_flip_explains(size: int, difference: int) -> bool:
 
 
 @kernel
-def judge_header(buf: Any, at: int, offset: int, end: int, seed: int) -> int:
+def judge_header(buf: Buffer, at: int, offset: int, end: int, seed: int) -> int:
     """A header that does not fit its checksum, all of it within the file: TORN or BAD_HEADER."""
     border = at + SECTOR_BYTES - offset % SECTOR_BYTES
     if border >= at + RECORD_BYTES:
@@ -58,7 +58,7 @@ def judge_header(buf: Any, at: int, offset: int, end: int, seed: int) -> int:
 
 
 @kernel
-def judge_content(log: Any, buf: Any, at: int, offset: int, previous: int) -> int:
+def judge_content(log: Log, buf: Buffer, at: int, offset: int, previous: int) -> int:
     """A record with a good header, all of it within the file, and a bad content: TORN or BAD_CONTENT."""
     state = log.state[0]
     size = record_size(int(state["record_bytes"]))
@@ -75,7 +75,7 @@ def judge_content(log: Any, buf: Any, at: int, offset: int, previous: int) -> in
 
 
 @kernel
-def judge_blank(buf: Any, at: int, offset: int, end: int) -> int:
+def judge_blank(buf: Buffer, at: int, offset: int, end: int) -> int:
     """A header of zeros: BLANK when there are zeros up to the file's end, TORN, or STRAY_BITS."""
     position = at
     while position + 8 <= end and load_le64(buf, position) == 0:
@@ -97,7 +97,7 @@ def judge_blank(buf: Any, at: int, offset: int, end: int) -> int:
 
 
 @kernel
-def judge(log: Any, seed: int, previous: int, buf: Any, begin: int, at: int, end: int, damage: int) -> int:
+def judge(log: Log, seed: int, previous: int, buf: Buffer, begin: int, at: int, end: int, damage: int) -> int:
     """Judge where a segment's records end: at ``at``, where reading the next one gave ``damage``.
 
     The file's bytes are ``buf[begin:end]``; ``seed`` and ``previous`` are those of the record expected there (0 for the
@@ -119,7 +119,7 @@ def judge(log: Any, seed: int, previous: int, buf: Any, begin: int, at: int, end
 
 @kernel
 def claims_durable(
-    log: Any, number: int, segment_begin: int, buf: Any, begin: int, at: int, end: int, position: int
+    log: Log, number: int, segment_begin: int, buf: Buffer, begin: int, at: int, end: int, position: int
 ) -> bool:
     """Whether some record from ``at`` on in a segment says that the log was durable beyond ``position``.
 

@@ -1,8 +1,7 @@
 """Committed entries into the store, and the answers to the clients that wait for them here."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.entries import LEASE_GRANT, boot_of, kind_of, origin_of, request_of
 from kvbench.store.keyspace import ahead
 from kvbench.store.keyspace.apply import apply
@@ -19,13 +18,14 @@ from kvbench.store.member.leases import renew
 from kvbench.store.member.member_records import File
 from kvbench.store.member.pending import FREE, let_go, reply, return_lost, waiting
 from kvbench.store.member.reads import ANSWER_BYTES_MIN
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 
 SEGMENT_FILE = int(File.SEGMENT)
 
 
 @kernel
-def look_ahead(member: Any, buf: Any, at: int, size: int) -> None:
+def look_ahead(member: MemberState, buf: Buffer, at: int, size: int) -> None:
     """Have the store prepare for the next entry but one, if ``buf`` holds it as a segment does.
 
     There it is behind the next one, and that is behind the one of ``size`` bytes at ``at``.
@@ -40,7 +40,7 @@ def look_ahead(member: Any, buf: Any, at: int, size: int) -> None:
 
 
 @kernel
-def apply_entry(member: Any, now: int, index: int, buf: Any, at: int, size: int) -> None:
+def apply_entry(member: MemberState, now: int, index: int, buf: Buffer, at: int, size: int) -> None:
     """Apply an entry, and answer whoever waits for it here."""
     state = member.state[0]
     slot = FREE
@@ -69,7 +69,7 @@ def apply_entry(member: Any, now: int, index: int, buf: Any, at: int, size: int)
 
 
 @kernel
-def apply_some(member: Any, now: int) -> int:
+def apply_some(member: MemberState, now: int) -> int:
     """Apply what is committed, up to a limit. Returns 1 when there is more that need not wait for anything.
 
     While memory is short, entries wait for the room that compaction is to make, which may wait for a snapshot.

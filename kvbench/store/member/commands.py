@@ -1,7 +1,5 @@
 """Commands from Python: handing leadership over, hashing, snapshots on demand, and stopping."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import hash_kv
@@ -9,6 +7,7 @@ from kvbench.store.member.codes import BUSY
 from kvbench.store.member.log_writes import acknowledged
 from kvbench.store.member.member_records import CommandKind, OwnStage
 from kvbench.store.member.pending import owed, reply
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER, NONE
 
@@ -24,7 +23,7 @@ DRAINING, HANDING_OVER, NOTING = 0, 1, 2
 
 
 @kernel
-def command(member: Any, now: int, kind: int, a: int, handle: int) -> int:
+def command(member: MemberState, now: int, kind: int, a: int, handle: int) -> int:
     """A command from Python (CommandKind). Returns 0: a REPLY will come; BUSY; or a StoreError."""
     state = member.state[0]
     if state["failed"] != 0:
@@ -50,7 +49,7 @@ def command(member: Any, now: int, kind: int, a: int, handle: int) -> int:
 
 
 @kernel
-def begin(member: Any, kind: int, a: int) -> int:
+def begin(member: MemberState, kind: int, a: int) -> int:
     """What a call does at once. Returns 0, or a StoreError."""
     state = member.state[0]
     if kind == TRANSFER:
@@ -67,7 +66,7 @@ def begin(member: Any, kind: int, a: int) -> int:
 
 
 @kernel
-def end(member: Any, slot: int, code: int, v0: int, v1: int, v2: int, v3: int) -> None:
+def end(member: MemberState, slot: int, code: int, v0: int, v1: int, v2: int, v3: int) -> None:
     """Answer a call."""
     entry = member.commands[slot]
     place = int(member.state[0]["replies"])
@@ -81,7 +80,7 @@ def end(member: Any, slot: int, code: int, v0: int, v1: int, v2: int, v3: int) -
 
 
 @kernel
-def go_on_transfer(member: Any, now: int, slot: int) -> None:
+def go_on_transfer(member: MemberState, now: int, slot: int) -> None:
     """TRANSFER: done when the other one leads; not so when this one goes on to lead, or a third one does."""
     raft = member.raft.state[0]
     entry = member.commands[slot]
@@ -93,7 +92,7 @@ def go_on_transfer(member: Any, now: int, slot: int) -> None:
 
 
 @kernel
-def go_on_hash(member: Any, slot: int) -> int:
+def go_on_hash(member: MemberState, slot: int) -> int:
     """HASH_KV: one at a time. Returns 1 when there is more to do at once."""
     state = member.state[0]
     entry = member.commands[slot]
@@ -120,7 +119,7 @@ def go_on_hash(member: Any, slot: int) -> int:
 
 
 @kernel
-def go_on_snapshot(member: Any, now: int, slot: int) -> None:
+def go_on_snapshot(member: MemberState, now: int, slot: int) -> None:
     """SNAPSHOT: done when there is one that holds what was applied when it was asked for.
 
     It may take as long as it needs, once it has begun.
@@ -137,7 +136,7 @@ def go_on_snapshot(member: Any, now: int, slot: int) -> None:
 
 
 @kernel
-def go_on_stopping(member: Any, now: int, slot: int) -> None:
+def go_on_stopping(member: MemberState, now: int, slot: int) -> None:
     """STOP: its stages, each given up when half of the time is over."""
     state = member.state[0]
     raft = member.raft.state[0]
@@ -155,7 +154,7 @@ def go_on_stopping(member: Any, now: int, slot: int) -> None:
 
 
 @kernel
-def go_on(member: Any, now: int) -> int:
+def go_on(member: MemberState, now: int) -> int:
     """Go on with the calls under way. Returns 1 when there is more to do at once."""
     more = 0
     for slot in range(len(member.commands)):

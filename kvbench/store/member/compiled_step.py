@@ -3,9 +3,9 @@
 So a member is compiled once, whoever runs it, and its runners without it.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
+from kvbench.store.member.state import MemberState
 from kvbench.store.member.step import Call, call
 
 OFFER, DELIVER, WRITTEN, TICK = int(Call.OFFER), int(Call.DELIVER), int(Call.WRITTEN), int(Call.TICK)
@@ -14,48 +14,48 @@ COMMAND = int(Call.COMMAND)
 
 
 @kernel
-def offer(member: Any, now: int, handle: int, method: int, buf: Any, at: int, end: int) -> int:
+def offer(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
     """See ``step.offer``."""
     return call(member, now, OFFER, handle, method, buf, at, end)
 
 
 @kernel
-def deliver(member: Any, now: int, sender: int, buf: Any, at: int, end: int) -> int:
+def deliver(member: MemberState, now: int, sender: int, buf: Buffer, at: int, end: int) -> int:
     """See ``step.deliver``."""
     return call(member, now, DELIVER, sender, 0, buf, at, end)
 
 
 @kernel
-def written(member: Any, now: int, sequence: int, result: int) -> None:
+def written(member: MemberState, now: int, sequence: int, result: int) -> None:
     """See ``step.written``."""
     call(member, now, WRITTEN, sequence, result, member.scratch, 0, 0)
 
 
 @kernel
-def tick(member: Any, now: int) -> None:
+def tick(member: MemberState, now: int) -> None:
     """See ``step.tick``."""
     call(member, now, TICK, 0, 0, member.scratch, 0, 0)
 
 
 @kernel
-def advance(member: Any, now: int) -> int:
+def advance(member: MemberState, now: int) -> int:
     """See ``step.advance``."""
     return call(member, now, ADVANCE, 0, 0, member.scratch, 0, 0)
 
 
 @kernel
-def connected(member: Any, now: int, peer: int) -> None:
+def connected(member: MemberState, now: int, peer: int) -> None:
     """See ``step.connected``."""
     call(member, now, CONNECTED, peer, 0, member.scratch, 0, 0)
 
 
 @kernel
-def disconnected(member: Any, now: int, peer: int) -> None:
+def disconnected(member: MemberState, now: int, peer: int) -> None:
     """See ``step.disconnected``."""
     call(member, now, DISCONNECTED, peer, 0, member.scratch, 0, 0)
 
 
 @kernel
-def command(member: Any, now: int, kind: int, a: int, handle: int) -> int:
+def command(member: MemberState, now: int, kind: int, a: int, handle: int) -> int:
     """See ``step.command``."""
     return call(member, now, COMMAND, handle, kind, member.scratch, a, 0)

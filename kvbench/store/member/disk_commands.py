@@ -1,15 +1,14 @@
 """Issues commands for the disk threads, and stops the member after a fatal error. Does no IO itself."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.member.member_records import Purpose
+from kvbench.store.member.state import MemberState
 
 NOTHING = int(Purpose.NOTHING)
 
 
 @kernel
-def issue(member: Any, kind: int, queue: int, file: int, number: int, purpose: int, a: int) -> int:
+def issue(member: MemberState, kind: int, queue: int, file: int, number: int, purpose: int, a: int) -> int:
     """A new DISK_COMMAND without bytes. Returns its place in ``disk``, where the caller adds what it is about."""
     state = member.state[0]
     slot = 0
@@ -41,7 +40,7 @@ def issue(member: Any, kind: int, queue: int, file: int, number: int, purpose: i
 
 
 @kernel
-def add_bytes(member: Any, place: int, offset: int, buffer: int, at: int, size: int) -> None:
+def add_bytes(member: MemberState, place: int, offset: int, buffer: int, at: int, size: int) -> None:
     """What a DISK_COMMAND writes, and where; or reads."""
     command = member.disk[place]
     command["offset"] = offset
@@ -51,7 +50,7 @@ def add_bytes(member: Any, place: int, offset: int, buffer: int, at: int, size: 
 
 
 @kernel
-def fail(member: Any, code: int, file: int, number: int, offset: int, errno: int) -> None:
+def fail(member: MemberState, code: int, file: int, number: int, offset: int, errno: int) -> None:
     """This member stops for good; the first reason counts."""
     state = member.state[0]
     if state["failed"] != 0:

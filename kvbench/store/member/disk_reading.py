@@ -3,8 +3,6 @@
 An entry is known by its index and term: records with its index and another term were replaced later, and are skipped.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.log import append as log_append
 from kvbench.store.log import durability
@@ -12,14 +10,14 @@ from kvbench.store.log import record_format as log_record
 from kvbench.store.log.log_records import INCOMPLETE, NOT_IN_MEMORY
 from kvbench.store.member.codes import LOG_DAMAGED
 from kvbench.store.member.disk_commands import add_bytes, fail, issue
-from kvbench.store.member.member_records import MEMBERS_MAX, Buffer, DiskKind, File, Purpose, Queue, Reader
+from kvbench.store.member.member_records import MEMBERS_MAX, DiskBuffer, DiskKind, File, Purpose, Queue, Reader
 from kvbench.store.member.outbox import room
 from kvbench.store.member.sending import MESSAGE_BYTES_MAX, begin_piece, end_piece, queued_at, run_last
-from kvbench.store.member.state import READ_AT
+from kvbench.store.member.state import READ_AT, MemberState
 from kvbench.store.raft import core
 from kvbench.wire import peer as frames
 
-READ, FILES_QUEUE, READING = int(DiskKind.READ), int(Queue.FILES), int(Buffer.READING)
+READ, FILES_QUEUE, READING = int(DiskKind.READ), int(Queue.FILES), int(DiskBuffer.READING)
 READ_PURPOSE, SEGMENT_FILE = int(Purpose.READ), int(File.SEGMENT)
 SNAPSHOT_FILE, FOREIGN_FILE = int(File.SNAPSHOT), int(File.FOREIGN_SNAPSHOT)
 NOBODY, APPLY, PEER, LOAD, CHUNK, STALE = (int(reader) for reader in Reader)
@@ -27,7 +25,7 @@ TURNS = 2 + 2 * MEMBERS_MAX
 
 
 @kernel
-def release(member: Any) -> None:
+def release(member: MemberState) -> None:
     """``reading`` is free for whoever comes next."""
     state = member.state[0]
     state["reader"] = NOBODY
@@ -35,7 +33,7 @@ def release(member: Any) -> None:
 
 
 @kernel
-def abandon(member: Any) -> None:
+def abandon(member: MemberState) -> None:
     """The log begins anew: entries that were read, or are being read, are of no use."""
     state = member.state[0]
     if state["reader"] != APPLY and state["reader"] != PEER:
@@ -47,7 +45,7 @@ def abandon(member: Any) -> None:
 
 
 @kernel
-def read(member: Any, reader: int, peer: int, file: int, number: int, offset: int, size: int) -> None:
+def read(member: MemberState, reader: int, peer: int, file: int, number: int, offset: int, size: int) -> None:
     """Read up to ``size`` bytes for somebody."""
     state = member.state[0]
     state["reader"] = reader
@@ -62,7 +60,7 @@ def read(member: Any, reader: int, peer: int, file: int, number: int, offset: in
 
 
 @kernel
-def read_entries(member: Any, reader: int, peer: int, index: int) -> None:
+def read_entries(member: MemberState, reader: int, peer: int, index: int) -> None:
     """Read entries from ``index`` on; those that are not durable yet are not on disk for certain: later."""
     log = member.log.state[0]
     if index > log["durable_index"] or durability.find_on_disk(member.log, index) != 0:
@@ -74,7 +72,7 @@ def read_entries(member: Any, reader: int, peer: int, index: int) -> None:
 
 
 @kernel
-def read_on(member: Any) -> None:
+def read_on(member: MemberState) -> None:
     """The entry looked for lies further on in the same file."""
     state = member.state[0]
     offset = int(state["reader_offset"]) + int(state["reader_at"]) - READ_AT
@@ -84,7 +82,7 @@ def read_on(member: Any) -> None:
 
 
 @kernel
-def find_entry(member: Any, index: int) -> int:
+def find_entry(member: MemberState, index: int) -> int:
     """Find an entry in what was read: 1, then the log's ``record_*`` say where; 0: not in here.
 
     When it must be further on, that is read; when it cannot be, the log is damaged.
@@ -119,7 +117,7 @@ def find_entry(member: Any, index: int) -> int:
 
 
 @kernel
-def next_entry(member: Any, index: int) -> int:
+def next_entry(member: MemberState, index: int) -> int:
     """The entry that is to be applied next, if it has been read: 1, then the log's ``record_*`` say where it is."""
     state = member.state[0]
     if state["reader"] != APPLY or state["reader_ready"] == 0:
@@ -128,7 +126,7 @@ def next_entry(member: Any, index: int) -> int:
 
 
 @kernel
-def end_reading(member: Any) -> None:
+def end_reading(member: MemberState) -> None:
     """Nothing that was read is left to be applied."""
     state = member.state[0]
     if state["reader"] == APPLY and state["reader_ready"] != 0:
@@ -136,7 +134,7 @@ def end_reading(member: Any) -> None:
 
 
 @kernel
-def send_read_entries(member: Any) -> None:
+def send_read_entries(member: MemberState) -> None:
     """Entries for a peer were read: send them as a piece of the oldest APPEND that waits."""
     state = member.state[0]
     peer = int(state["reader_peer"])
@@ -172,7 +170,7 @@ def send_read_entries(member: Any) -> None:
 
 
 @kernel
-def peer_lacks(member: Any, peer: int) -> bool:
+def peer_lacks(member: MemberState, peer: int) -> bool:
     """Whether the oldest APPEND that waits for a peer needs entries from the disk."""
     link = member.links[peer]
     if link["count"] == 0:
@@ -184,7 +182,7 @@ def peer_lacks(member: Any, peer: int) -> bool:
 
 
 @kernel
-def read_for(member: Any, turn: int) -> None:
+def read_for(member: MemberState, turn: int) -> None:
     """Begin a read for whoever's turn it is, if he needs one."""
     state = member.state[0]
     size = int(state["piece_bytes"])
@@ -212,7 +210,7 @@ def read_for(member: Any, turn: int) -> None:
 
 
 @kernel
-def begin_read(member: Any) -> None:
+def begin_read(member: MemberState) -> None:
     """If nothing is being read, let the next one who needs it read."""
     state = member.state[0]
     for _ in range(TURNS):

@@ -1,7 +1,5 @@
 """Handles results of disk commands: log synced, segment created, file read, snapshot written."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.log import durability
 from kvbench.store.member.codes import DISK
@@ -12,7 +10,7 @@ from kvbench.store.member.member_records import Purpose, Reader
 from kvbench.store.member.snapshot_receive import foreign_written
 from kvbench.store.member.snapshot_send import chunk_failed
 from kvbench.store.member.snapshot_write import own_written
-from kvbench.store.member.state import READ_AT
+from kvbench.store.member.state import READ_AT, MemberState
 from kvbench.store.raft import core
 
 LOG_SYNC, SEGMENT, MARK = int(Purpose.LOG_SYNC), int(Purpose.SEGMENT), int(Purpose.MARK)
@@ -24,7 +22,7 @@ RETRY_NS = 1_000_000_000
 
 
 @kernel
-def segment_made(member: Any, now: int, number: int, result: int) -> None:
+def segment_made(member: MemberState, now: int, number: int, result: int) -> None:
     """The log's next file is there. Or the disk is full: a whole segment is left for what must still be written."""
     state = member.state[0]
     if result == NO_SPACE_LEFT:
@@ -39,7 +37,7 @@ def segment_made(member: Any, now: int, number: int, result: int) -> None:
 
 
 @kernel
-def log_synced(member: Any, position: int) -> None:
+def log_synced(member: MemberState, position: int) -> None:
     """A group of the log is durable."""
     durability.synced(member.log, position)
     member.state[0]["syncs_out"] -= 1
@@ -49,7 +47,7 @@ def log_synced(member: Any, position: int) -> None:
 
 
 @kernel
-def was_read(member: Any, result: int) -> None:
+def was_read(member: MemberState, result: int) -> None:
     """The bytes that were asked for are in ``reading``."""
     state = member.state[0]
     if state["reader"] == STALE:
@@ -60,7 +58,7 @@ def was_read(member: Any, result: int) -> None:
 
 
 @kernel
-def failed(member: Any, slot: int, result: int) -> bool:
+def failed(member: MemberState, slot: int, result: int) -> bool:
     """Whether an error of the disk is one that ends this member; others are dealt with where they came up."""
     issued = member.issued[slot]
     purpose = int(issued["purpose"])
@@ -75,7 +73,7 @@ def failed(member: Any, slot: int, result: int) -> bool:
 
 
 @kernel
-def complete(member: Any, now: int, sequence: int, result: int) -> None:
+def complete(member: MemberState, now: int, sequence: int, result: int) -> None:
     """A DISK_COMMAND is done: ``result`` is a number of bytes, or -errno."""
     state = member.state[0]
     slot = sequence % len(member.issued)

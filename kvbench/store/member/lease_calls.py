@@ -1,8 +1,7 @@
 """Keep-alives of leases and questions about them, here and on their way to the leader and back."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import leases
 from kvbench.store.member.codes import BUSY
@@ -10,6 +9,7 @@ from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import FREE, await_lease, give_up, let_go, reply, waiting
 from kvbench.store.member.reads import ANSWER_BYTES_MIN, NO_LEASE, enqueue
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer
 from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_TIME_TO_LIVE
@@ -20,7 +20,7 @@ KEYS_TAG = 2 << 3 | VARINT
 
 
 @kernel
-def wants_keys(buf: Any, at: int, end: int) -> int:
+def wants_keys(buf: Buffer, at: int, end: int) -> int:
     """Whether a LeaseTimeToLiveRequest asks for the lease's keys."""
     keys = 0
     while 0 <= at < end:
@@ -31,7 +31,7 @@ def wants_keys(buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def read_lease(member: Any, now: int, handle: int, method: int, lease_id: int, keys: int) -> int:
+def read_lease(member: MemberState, now: int, handle: int, method: int, lease_id: int, keys: int) -> int:
     """A question about a lease becomes a read at this member. Returns its place among the reads, or -1: not now."""
     if enqueue(member, now, handle, method, member.scratch, 0, 0) != 0:
         return -1
@@ -42,7 +42,7 @@ def read_lease(member: Any, now: int, handle: int, method: int, lease_id: int, k
 
 
 @kernel
-def offer_lease(member: Any, now: int, handle: int, method: int, buf: Any, at: int, end: int) -> int:
+def offer_lease(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
     """A client's keep-alive of a lease, or question about it: for this member if it leads, else for the leader."""
     lease_id = leases.lease_id_of(member.store, method, buf, at, end)
     keys = wants_keys(buf, at, end) if method == LEASE_TIME_TO_LIVE else 0
@@ -56,7 +56,7 @@ def offer_lease(member: Any, now: int, handle: int, method: int, buf: Any, at: i
 
 
 @kernel
-def send_question(member: Any, now: int, slot: int) -> bool:
+def send_question(member: MemberState, now: int, slot: int) -> bool:
     """Ask the leader what a waiting request wants to know. Returns False when that is not possible now."""
     raft, entry = member.raft.state[0], member.pending[slot]
     method, lease_id = int(entry["method"]), int(entry["lease_id"])
@@ -77,7 +77,7 @@ def send_question(member: Any, now: int, slot: int) -> bool:
 
 
 @kernel
-def send_questions(member: Any, now: int) -> None:
+def send_questions(member: MemberState, now: int) -> None:
     """A tick: ask the leader what it has yet to be asked: there was none, or another one."""
     state = member.state[0]
     if state["questions_unsent"] == 0:
@@ -92,7 +92,7 @@ def send_questions(member: Any, now: int) -> None:
 
 
 @kernel
-def on_lease_ask(member: Any, now: int, sender: int, buf: Any, at: int) -> int:
+def on_lease_ask(member: MemberState, now: int, sender: int, buf: Buffer, at: int) -> int:
     """LEASE_ASK: a read for another member."""
     state = member.state[0]
     raft = member.raft.state[0]
@@ -121,7 +121,7 @@ def on_lease_ask(member: Any, now: int, sender: int, buf: Any, at: int) -> int:
 
 
 @kernel
-def on_lease_answer(member: Any, now: int, buf: Any, at: int) -> int:
+def on_lease_answer(member: MemberState, now: int, buf: Buffer, at: int) -> int:
     """LEASE_ANSWER: what the leader says. The keys of a lease are this member's, once it is as far as the leader."""
     state = member.state[0]
     boot, request = peer.number(buf, at, peer.ANSWER_BOOT), peer.number(buf, at, peer.ANSWER_REQUEST)

@@ -4,12 +4,11 @@ A lease that is due is not kept alive any more, even while its revocation is sti
 lease its whole time again.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.ops.entries import LEASE_REVOKE
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.proposing import submit
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire.protobuf import write_varint_field
 
@@ -25,19 +24,19 @@ EXPIRIES_MAX = 16
 
 
 @kernel
-def span_ns(member: Any, slot: int) -> int:
+def span_ns(member: MemberState, slot: int) -> int:
     """The time to live of the lease in a slot of the store."""
     return min(int(member.store.leases[slot]["ttl_s"]), TTL_S_MAX) * SECOND_NS
 
 
 @kernel
-def renew(member: Any, now: int, slot: int) -> None:
+def renew(member: MemberState, now: int, slot: int) -> None:
     """The lease has its whole time before it."""
     member.deadlines[slot] = now + span_ns(member, slot)
 
 
 @kernel
-def renew_all(member: Any, now: int) -> None:
+def renew_all(member: MemberState, now: int) -> None:
     """This member leads from now on, and does not know when leases were kept alive last."""
     for slot in range(int(member.store.state[0]["lease_top"])):
         if member.store.leases[slot]["id"] != 0:
@@ -45,13 +44,13 @@ def renew_all(member: Any, now: int) -> None:
 
 
 @kernel
-def is_due(member: Any, now: int, slot: int) -> bool:
+def is_due(member: MemberState, now: int, slot: int) -> bool:
     """Whether the lease has ended; its revocation may be under way."""
     return bool(member.deadlines[slot] <= now)
 
 
 @kernel
-def revoke(member: Any, now: int, slot: int) -> int:
+def revoke(member: MemberState, now: int, slot: int) -> int:
     """Propose that a lease that is due ends. Returns 0 when that is under way, or BUSY."""
     deadline = int(member.deadlines[slot])
     if deadline < 0 and now < -deadline:
@@ -66,7 +65,7 @@ def revoke(member: Any, now: int, slot: int) -> int:
 
 
 @kernel
-def sort_by_deadline(member: Any, count: int) -> None:
+def sort_by_deadline(member: MemberState, count: int) -> None:
     """Sort the ``count`` slots in the store's ``found``: which lease ends first comes first (a heap sort)."""
     found = member.store.found
     for root in range(count // 2 - 1, -1, -1):
@@ -79,7 +78,7 @@ def sort_by_deadline(member: Any, count: int) -> None:
 
 
 @kernel
-def sift_down(member: Any, root: int, count: int) -> None:
+def sift_down(member: MemberState, root: int, count: int) -> None:
     """Restore the heap of the first ``count`` slots in ``found``, latest end first, below ``root``."""
     found, deadlines = member.store.found, member.deadlines
     slot = int(found[root])
@@ -96,7 +95,7 @@ def sift_down(member: Any, root: int, count: int) -> None:
 
 
 @kernel
-def expire(member: Any, now: int) -> None:
+def expire(member: MemberState, now: int) -> None:
     """A tick of the leader: end leases that are due, looking at a part of them at a time."""
     state = member.state[0]
     if member.raft.state[0]["role"] != LEADER or state["loading"] != 0:

@@ -1,17 +1,16 @@
 """Issues the disk commands that write and sync the log and the mark, and create log segments."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.log import durability
 from kvbench.store.log import mark as log_mark
 from kvbench.store.log.mark import COPIES, MARK_BYTES
 from kvbench.store.member.disk_commands import add_bytes, issue
-from kvbench.store.member.member_records import Buffer, DiskKind, File, Purpose, Queue
+from kvbench.store.member.member_records import DiskBuffer, DiskKind, File, Purpose, Queue
+from kvbench.store.member.state import MemberState
 
 WRITE, CREATE = int(DiskKind.WRITE), int(DiskKind.CREATE)
 SEGMENT_FILE, MARK_FILE = int(File.SEGMENT), int(File.MARK)
-RING, MARK_BUFFER = int(Buffer.RING), int(Buffer.MARK)
+RING, MARK_BUFFER = int(DiskBuffer.RING), int(DiskBuffer.MARK)
 LOG_QUEUE, FILES_QUEUE = int(Queue.LOG), int(Queue.FILES)
 LOG_WRITE, LOG_SYNC = int(Purpose.LOG_WRITE), int(Purpose.LOG_SYNC)
 SEGMENT, MARK, DELETED = int(Purpose.SEGMENT), int(Purpose.MARK), int(Purpose.DELETE)
@@ -24,7 +23,7 @@ DELETES_MAX = 4
 
 
 @kernel
-def write_log(member: Any) -> None:
+def write_log(member: MemberState) -> None:
     """Give out what was appended since the last time, as one group that ends with a sync of each file that it is in."""
     state = member.state[0]
     log = member.log.state[0]
@@ -50,14 +49,14 @@ def write_log(member: Any) -> None:
 
 
 @kernel
-def acknowledged(member: Any) -> int:
+def acknowledged(member: MemberState) -> int:
     """The highest index that may have been acknowledged to a client and is durable here."""
     raft = member.raft.state[0]
     return min(int(raft["commit"]), int(raft["durable_index"]))
 
 
 @kernel
-def write_mark(member: Any, now: int) -> None:
+def write_mark(member: MemberState, now: int) -> None:
     """Give out the mark when term, vote or alarm changed, and now and then to note what was acknowledged.
 
     Its two copies are written and synced one after the other, so that one of them is whole whenever power is lost.
@@ -89,7 +88,7 @@ def write_mark(member: Any, now: int) -> None:
 
 
 @kernel
-def mark_written(member: Any, copy: int) -> None:
+def mark_written(member: MemberState, copy: int) -> None:
     """A copy of the mark that was out is durable; the last one makes it count."""
     state = member.state[0]
     if copy < COPIES - 1:
@@ -101,7 +100,7 @@ def mark_written(member: Any, copy: int) -> None:
 
 
 @kernel
-def make_segment(member: Any, now: int) -> None:
+def make_segment(member: MemberState, now: int) -> None:
     """Ask for the log's next file ahead of need; after a full disk, again every second."""
     state = member.state[0]
     if now < state["create_retry_ns"]:

@@ -4,8 +4,11 @@ Positions, sizes and times are int64; times are in ns of the clock that the runn
 """
 
 from enum import IntEnum
+from typing import Annotated, TypedDict
 
 import numpy as np
+
+from kvbench.jit.records import Int64, Numbers, dtype_of
 
 MEMBERS_MAX = 5
 NO_MEMBER = -1
@@ -44,7 +47,7 @@ class File(IntEnum):
     """``snapshot/foreign.part``: being received"""
 
 
-class Buffer(IntEnum):
+class DiskBuffer(IntEnum):
     """Which array of the member ``at`` and ``bytes`` of a DISK_COMMAND are in."""
 
     NOTHING = 0
@@ -71,37 +74,39 @@ class Queue(IntEnum):
 
 QUEUES = len(Queue)
 
-DISK_COMMAND = np.dtype(
-    [
-        ("sequence", np.int64),  # given back to ``written``
-        ("kind", np.int64),  # DiskKind
-        ("queue", np.int64),  # Queue
-        ("file", np.int64),  # File
-        ("number", np.int64),
-        ("offset", np.int64),  # in the file
-        ("buffer", np.int64),  # Buffer; its bytes stay as they are until the command is answered
-        ("at", np.int64),
-        ("bytes", np.int64),
-        ("sync", np.int64),
-        ("to_file", np.int64),  # RENAME
-        ("to_number", np.int64),
-    ],
-    align=True,
-)
-"""Something that a member's disk must do. It is answered by one call of ``written``."""
 
-REPLY = np.dtype(
-    [
-        ("handle", np.int64),  # as given to ``offer`` or ``command``
-        ("code", np.int64),  # 0, a StoreError, or BUSY: it was not done and never will be; it may be offered again
-        ("at", np.int64),  # the response message: ``member.reply_bytes[at : at + bytes]``
-        ("bytes", np.int64),
-        ("method", np.int64),  # wire.etcd_methods, or -CommandKind
-        ("values", np.int64, (4,)),  # of commands: see CommandKind
-    ],
-    align=True,
-)
-"""An answer to a client."""
+class DiskCommand(TypedDict):
+    """Something that a member's disk must do. It is answered by one call of ``written``."""
+
+    sequence: Int64  # given back to ``written``
+    kind: Int64  # DiskKind
+    queue: Int64  # Queue
+    file: Int64  # File
+    number: Int64
+    offset: Int64  # in the file
+    buffer: Int64  # DiskBuffer; its bytes stay as they are until the command is answered
+    at: Int64
+    bytes: Int64
+    sync: Int64
+    to_file: Int64  # RENAME
+    to_number: Int64
+
+
+DISK_COMMAND = dtype_of(DiskCommand)
+
+
+class Reply(TypedDict):
+    """An answer to a client."""
+
+    handle: Int64  # as given to ``offer`` or ``command``
+    code: Int64  # 0, a StoreError, or BUSY: it was not done and never will be; it may be offered again
+    at: Int64  # the response message: ``member.reply_bytes[at : at + bytes]``
+    bytes: Int64
+    method: Int64  # wire.etcd_methods, or -CommandKind
+    values: Annotated[Numbers, np.int64, 4]  # of commands: see CommandKind
+
+
+REPLY = dtype_of(Reply)
 
 
 class CommandKind(IntEnum):
@@ -119,91 +124,95 @@ class CommandKind(IntEnum):
     """Give unused memory back to the system; done by the runner, whose memory it is."""
 
 
-COMMAND = np.dtype(
-    [
-        ("kind", np.int64),  # CommandKind, 0: free
-        ("handle", np.int64),
-        ("a", np.int64),
-        ("stage", np.int64),  # STOP: how far it is
-        ("begun", np.int64),  # HASH_KV: 1: it is this one's turn
-        ("index", np.int64),  # SNAPSHOT: what it must hold
-        ("failures", np.int64),  # SNAPSHOT: those that had failed before
-        ("deadline_ns", np.int64),
-    ],
-    align=True,
-)
-"""A command from Python under way."""
+class Command(TypedDict):
+    """A command from Python under way."""
 
-PENDING = np.dtype(
-    [
-        ("request", np.int64),  # -1: free; else count * slots + slot
-        ("handle", np.int64),
-        ("method", np.int64),
-        ("term", np.int64),  # in which it was proposed, or sent to the leader to be; 0: a question about a lease
-        ("forwarded", np.int64),  # the leader that has it, NO_MEMBER: this member; or a question that is not sent yet
-        ("lease_id", np.int64),
-        ("keys", np.int64),
-        ("bytes", np.int64),  # of what the leader keeps room for
-        ("deadline_ns", np.int64),
-    ],
-    align=True,
-)
-"""A client's request that waits for its entry to be applied, or for the leader to answer about a lease."""
+    kind: Int64  # CommandKind, 0: free
+    handle: Int64
+    a: Int64
+    stage: Int64  # STOP: how far it is
+    begun: Int64  # HASH_KV: 1: it is this one's turn
+    index: Int64  # SNAPSHOT: what it must hold
+    failures: Int64  # SNAPSHOT: those that had failed before
+    deadline_ns: Int64
 
-WAITING_READ = np.dtype(
-    [
-        ("handle", np.int64),
-        ("method", np.int64),
-        ("at", np.int64),  # the request's bytes in ``member.read_bytes``
-        ("bytes", np.int64),
-        ("bytes_end", np.int64),  # position behind them
-        ("index", np.int64),  # must be applied before
-        ("asker", np.int64),  # a lease's keep-alive or question of another member: its position; NO_MEMBER
-        ("boot", np.int64),  # which start of the asker, and which of its requests
-        ("request", np.int64),
-        ("lease_id", np.int64),
-        ("ttl_s", np.int64),  # remaining time to live as the leader said; ASK: to be found here, where the leader is
-        ("keys", np.int64),  # LEASE_TIME_TO_LIVE: 1: its keys are wanted too
-        ("deadline_ns", np.int64),
-    ],
-    align=True,
-)
-"""A read that waits for a read index; they leave in the order in which they came."""
 
-LINK = np.dtype(
-    [
-        ("connected", np.int64),
-        ("connected_ns", np.int64),  # since when
-        ("start", np.int64),  # bytes to send: ``member.outbox[peer * outbox_bytes + start : ... + end]``
-        ("end", np.int64),
-        ("head", np.int64),  # APPENDs that wait for room or for the disk: a ring in ``member.queued``
-        ("count", np.int64),
-        ("forwarded_bytes", np.int64),  # of this member's requests that the peer has and that are not applied yet
-        ("heard_term", np.int64),  # the last FORWARD that came from there: which term, start and request
-        ("heard_boot", np.int64),
-        ("heard_request", np.int64),
-        ("snapshot_announced", np.int64),  # index that ``raft`` announced, 0: none
-        ("snapshot_index", np.int64),  # of the snapshot that is sent instead, the newest there was
-        ("snapshot_term", np.int64),
-        ("snapshot_bytes", np.int64),  # of its file
-        ("snapshot_offset", np.int64),  # what the peer asked for; -1: nothing now
-        ("snapshot_waits", np.int64),  # ticks since it asked last
-    ],
-    align=True,
-)
-"""The way to another member."""
+COMMAND = dtype_of(Command)
 
-ISSUED = np.dtype(
-    [
-        ("sequence", np.int64),
-        ("purpose", np.int64),  # Purpose
-        ("a", np.int64),  # see Purpose
-        ("file", np.int64),
-        ("number", np.int64),
-    ],
-    align=True,
-)
-"""A disk command that is not answered yet."""
+
+class Pending(TypedDict):
+    """A client's request that waits for its entry to be applied, or for the leader to answer about a lease."""
+
+    request: Int64  # -1: free; else count * slots + slot
+    handle: Int64
+    method: Int64
+    term: Int64  # in which it was proposed, or sent to the leader to be; 0: a question about a lease
+    forwarded: Int64  # the leader that has it, NO_MEMBER: this member; or a question that is not sent yet
+    lease_id: Int64
+    keys: Int64
+    bytes: Int64  # of what the leader keeps room for
+    deadline_ns: Int64
+
+
+PENDING = dtype_of(Pending)
+
+
+class WaitingRead(TypedDict):
+    """A read that waits for a read index; they leave in the order in which they came."""
+
+    handle: Int64
+    method: Int64
+    at: Int64  # the request's bytes in ``member.read_bytes``
+    bytes: Int64
+    bytes_end: Int64  # position behind them
+    index: Int64  # must be applied before
+    asker: Int64  # a lease's keep-alive or question of another member: its position; NO_MEMBER
+    boot: Int64  # which start of the asker, and which of its requests
+    request: Int64
+    lease_id: Int64
+    ttl_s: Int64  # remaining time to live as the leader said; ASK: to be found here, where the leader is
+    keys: Int64  # LEASE_TIME_TO_LIVE: 1: its keys are wanted too
+    deadline_ns: Int64
+
+
+WAITING_READ = dtype_of(WaitingRead)
+
+
+class PeerLink(TypedDict):
+    """The way to another member."""
+
+    connected: Int64
+    connected_ns: Int64  # since when
+    start: Int64  # bytes to send: ``member.outbox[peer * outbox_bytes + start : ... + end]``
+    end: Int64
+    head: Int64  # APPENDs that wait for room or for the disk: a ring in ``member.queued``
+    count: Int64
+    forwarded_bytes: Int64  # of this member's requests that the peer has and that are not applied yet
+    heard_term: Int64  # the last FORWARD that came from there: which term, start and request
+    heard_boot: Int64
+    heard_request: Int64
+    snapshot_announced: Int64  # index that ``raft`` announced, 0: none
+    snapshot_index: Int64  # of the snapshot that is sent instead, the newest there was
+    snapshot_term: Int64
+    snapshot_bytes: Int64  # of its file
+    snapshot_offset: Int64  # what the peer asked for; -1: nothing now
+    snapshot_waits: Int64  # ticks since it asked last
+
+
+LINK = dtype_of(PeerLink)
+
+
+class Issued(TypedDict):
+    """A disk command that is not answered yet."""
+
+    sequence: Int64
+    purpose: Int64  # Purpose
+    a: Int64  # see Purpose
+    file: Int64
+    number: Int64
+
+
+ISSUED = dtype_of(Issued)
 
 
 class Purpose(IntEnum):
@@ -268,179 +277,180 @@ class Reader(IntEnum):
     """Nobody any more, but the read is not answered yet."""
 
 
-NODE = np.dtype(
-    [
-        # what this member is
-        ("member", np.int64),
-        ("members", np.int64),
-        ("cluster_id", np.int64),
-        ("boot", np.int64),
-        ("member_ids", np.int64, (MEMBERS_MAX,)),
-        ("fsync", np.int64),
-        # limits
-        ("request_bytes_max", np.int64),
-        ("frame_bytes_max", np.int64),  # that another member may send
-        ("quota_bytes", np.int64),
-        ("forward_bytes_max", np.int64),  # of requests that the leader has of this member
-        ("own_bytes_max", np.int64),  # of a leader's uncommitted tail, when it takes its own clients' requests
-        ("apply_bytes_max", np.int64),  # applied in one call of ``advance``
-        ("outbox_bytes", np.int64),  # of each peer
-        ("queued_max", np.int64),  # of each peer
-        ("syncs_out_max", np.int64),
-        ("request_timeout_ns", np.int64),
-        ("election_ns", np.int64),
-        ("tick_ns", np.int64),
-        ("ttl_s_min", np.int64),
-        ("snapshot_every", np.int64),  # 0: off; -1: by size; else entries
-        ("snapshot_log_bytes", np.int64),
-        ("snapshot_bytes_s", np.int64),  # written of a snapshot
-        ("piece_bytes", np.int64),
-        ("keep_bytes", np.int64),  # of log behind a snapshot, for members that lag a little
-        # outputs
-        ("replies", np.int64),  # how many in ``member.replies``
-        ("reply_end", np.int64),  # bytes used of ``member.reply_bytes``
-        ("commands", np.int64),  # how many in ``member.disk``
-        # the member's condition
-        ("failed", np.int64),  # not 0: a MemberError, with which it stopped for good
-        ("failed_file", np.int64),
-        ("failed_number", np.int64),
-        ("failed_offset", np.int64),
-        ("failed_errno", np.int64),
-        ("loading", np.int64),  # 1: the store is being filled from a snapshot and cannot be read
-        ("stopping", np.int64),
-        ("hashing", np.int64),
-        ("term", np.int64),  # as of the last look: a change ends what was forwarded
-        ("leader", np.int64),
-        ("leads", np.int64),  # 1: this member
-        ("led_ns", np.int64),  # when this leader was first heard of
-        ("applied", np.int64),
-        ("applied_term", np.int64),  # the latest term of an applied entry, as of the last look
-        ("sequence", np.int64),  # of the last disk command
-        ("issued", np.int64),
-        ("syncs_out", np.int64),
-        ("deletes_out", np.int64),
-        # the mark
-        ("mark_hard_state", np.int64),  # number of the pair (term, vote) that is durable, 0: none of this start
-        ("mark_acknowledged", np.int64),  # durable
-        ("mark_out", np.int64),  # 1: being written
-        ("mark_out_hard_state", np.int64),
-        ("mark_out_acknowledged", np.int64),
-        ("mark_alarm", np.int64),  # ``disk_alarm`` as it is durable
-        ("mark_out_alarm", np.int64),
-        ("mark_ns", np.int64),  # when the last one was given out
-        # requests
-        ("request_count", np.int64),
-        ("questions_unsent", np.int64),  # 1: there are questions about leases that the leader has yet to be asked
-        ("pending_free", np.int64),  # free places, listed in ``member.free``
-        ("pending_swept", np.int64),  # where the search for those too late goes on
-        ("lease_count", np.int64),  # of ids chosen
-        ("lease_swept", np.int64),
-        ("lease_seed", np.int64),
-        # reads
-        ("read_head", np.int64),  # counts of WAITING_READs: head <= confirmed <= asked <= tail
-        ("read_confirmed", np.int64),
-        ("read_asked", np.int64),
-        ("read_tail", np.int64),
-        ("read_bytes_head", np.int64),  # positions; position p lies at p % len(read_bytes)
-        ("read_bytes_tail", np.int64),
-        ("read_context", np.int64),  # of the round that is out
-        ("read_ns", np.int64),  # when it was asked for
-        # the one read from disk
-        ("reader", np.int64),  # Reader
-        ("reader_peer", np.int64),
-        ("reader_ready", np.int64),  # 1: the bytes are there
-        ("reader_index", np.int64),  # entry looked for
-        ("reader_number", np.int64),  # segment or snapshot
-        ("reader_offset", np.int64),  # in the file, of the first byte in ``reading``
-        ("reader_at", np.int64),
-        ("reader_end", np.int64),
-        ("reader_next", np.int64),  # whose turn is next
-        ("reader_crc", np.int64),
-        # snapshots
-        ("snapshot_index", np.int64),  # the newest whole one, 0: none
-        ("snapshot_term", np.int64),
-        ("snapshot_bytes", np.int64),  # of its file
-        ("snapshot_revision", np.int64),
-        ("snapshot_log_at", np.int64),  # the log's end when it was taken
-        ("own_stage", np.int64),  # OwnStage
-        ("own_index", np.int64),  # of the one being written
-        ("own_term", np.int64),
-        ("own_head", np.int64),  # bytes of the file's header that go before the next frame
-        ("own_offset", np.int64),
-        ("own_log_at", np.int64),
-        ("own_out", np.int64),  # bits of the halves of ``pieces`` that are being written
-        ("own_wanted", np.int64),  # 1: a client asked for one
-        ("own_retry_ns", np.int64),
-        ("own_next_ns", np.int64),  # when the next piece may be written
-        ("load_index", np.int64),  # of the one being loaded, or verified
-        ("load_bytes", np.int64),
-        ("load_offset", np.int64),  # what to read next
-        ("load_left", np.int64),  # bytes of the last frame that the store has not taken, in ``scratch`` at LEFT_AT
-        ("receive_stage", np.int64),  # ReceiveStage
-        ("receive_index", np.int64),
-        ("receive_term", np.int64),
-        ("receive_from", np.int64),
-        ("receive_offset", np.int64),
-        ("receive_bytes", np.int64),  # of the file, 0: not known yet
-        ("receive_out", np.int64),  # 1: a piece is being written
-        ("receive_waits", np.int64),  # ticks since the last piece came
-        ("receive_retry_ns", np.int64),  # no snapshot from the leader is begun before
-        # puts that copy a value that is there, as a leader proposed them
-        ("copies", np.int64),  # up to ``copy_index``, since all before were applied
-        ("copy_index", np.int64),
-        # disk space
-        ("disk_full", np.int64),
-        ("disk_alarm", np.int64),  # 1: this member raised NOSPACE for its disk or memory, and is to take it back
-        ("alarm_rest", np.int64),  # ticks since that alarm was last seen
-        ("create_retry_ns", np.int64),
-        ("alarm_ns", np.int64),
-    ],
-    align=True,
-)
-"""Everything about a member that has one value."""
+class NodeState(TypedDict):
+    """Everything about a member that has one value."""
 
-STATISTICS = np.dtype(
-    [
-        ("ticks", np.int64),
-        ("offered", np.int64),
-        ("refused", np.int64),
-        ("busy", np.int64),
-        ("proposals", np.int64),
-        ("proposals_failed", np.int64),  # answered UNAVAILABLE
-        ("forwarded", np.int64),
-        ("forwards_refused", np.int64),
-        ("appended", np.int64),
-        ("applied", np.int64),
-        ("applied_silently", np.int64),  # this member was the origin, and nobody waited any more
-        ("reads", np.int64),
-        ("reads_serializable", np.int64),
-        ("read_rounds", np.int64),
-        ("reads_failed", np.int64),
-        ("log_writes", np.int64),
-        ("log_bytes", np.int64),
-        ("log_syncs", np.int64),
-        ("marks", np.int64),
-        ("leader_changes", np.int64),
-        ("elections_won", np.int64),
-        ("truncations", np.int64),
-        ("messages_sent", np.int64),
-        ("messages_received", np.int64),
-        ("messages_dropped", np.int64),
-        ("peer_bytes_sent", np.int64),
-        ("entries_read", np.int64),
-        ("snapshots", np.int64),
-        ("snapshots_failed", np.int64),
-        ("snapshot_bytes", np.int64),
-        ("snapshots_sent", np.int64),
-        ("snapshots_received", np.int64),
-        ("snapshots_loaded", np.int64),
-        ("leases_expired", np.int64),
-        ("lease_keep_alives", np.int64),
-        ("alarms_raised", np.int64),
-        ("segments_created", np.int64),
-        ("segments_deleted", np.int64),
-        ("disk_full", np.int64),
-    ],
-    align=True,
-)
-"""Counters since the start, for /metrics and Status."""
+    # what this member is
+    member: Int64
+    members: Int64
+    cluster_id: Int64
+    boot: Int64
+    member_ids: Annotated[Numbers, np.int64, MEMBERS_MAX]
+    fsync: Int64
+    # limits
+    request_bytes_max: Int64
+    frame_bytes_max: Int64  # that another member may send
+    quota_bytes: Int64
+    forward_bytes_max: Int64  # of requests that the leader has of this member
+    own_bytes_max: Int64  # of a leader's uncommitted tail, when it takes its own clients' requests
+    apply_bytes_max: Int64  # applied in one call of ``advance``
+    outbox_bytes: Int64  # of each peer
+    queued_max: Int64  # of each peer
+    syncs_out_max: Int64
+    request_timeout_ns: Int64
+    election_ns: Int64
+    tick_ns: Int64
+    ttl_s_min: Int64
+    snapshot_every: Int64  # 0: off; -1: by size; else entries
+    snapshot_log_bytes: Int64
+    snapshot_bytes_s: Int64  # written of a snapshot
+    piece_bytes: Int64
+    keep_bytes: Int64  # of log behind a snapshot, for members that lag a little
+    # outputs
+    replies: Int64  # how many in ``member.replies``
+    reply_end: Int64  # bytes used of ``member.reply_bytes``
+    commands: Int64  # how many in ``member.disk``
+    # the member's condition
+    failed: Int64  # not 0: a MemberError, with which it stopped for good
+    failed_file: Int64
+    failed_number: Int64
+    failed_offset: Int64
+    failed_errno: Int64
+    loading: Int64  # 1: the store is being filled from a snapshot and cannot be read
+    stopping: Int64
+    hashing: Int64
+    term: Int64  # as of the last look: a change ends what was forwarded
+    leader: Int64
+    leads: Int64  # 1: this member
+    led_ns: Int64  # when this leader was first heard of
+    applied: Int64
+    applied_term: Int64  # the latest term of an applied entry, as of the last look
+    sequence: Int64  # of the last disk command
+    issued: Int64
+    syncs_out: Int64
+    deletes_out: Int64
+    # the mark
+    mark_hard_state: Int64  # number of the pair (term, vote) that is durable, 0: none of this start
+    mark_acknowledged: Int64  # durable
+    mark_out: Int64  # 1: being written
+    mark_out_hard_state: Int64
+    mark_out_acknowledged: Int64
+    mark_alarm: Int64  # ``disk_alarm`` as it is durable
+    mark_out_alarm: Int64
+    mark_ns: Int64  # when the last one was given out
+    # requests
+    request_count: Int64
+    questions_unsent: Int64  # 1: there are questions about leases that the leader has yet to be asked
+    pending_free: Int64  # free places, listed in ``member.free``
+    pending_swept: Int64  # where the search for those too late goes on
+    lease_count: Int64  # of ids chosen
+    lease_swept: Int64
+    lease_seed: Int64
+    # reads
+    read_head: Int64  # counts of WAITING_READs: head <= confirmed <= asked <= tail
+    read_confirmed: Int64
+    read_asked: Int64
+    read_tail: Int64
+    read_bytes_head: Int64  # positions; position p lies at p % len(read_bytes)
+    read_bytes_tail: Int64
+    read_context: Int64  # of the round that is out
+    read_ns: Int64  # when it was asked for
+    # the one read from disk
+    reader: Int64  # Reader
+    reader_peer: Int64
+    reader_ready: Int64  # 1: the bytes are there
+    reader_index: Int64  # entry looked for
+    reader_number: Int64  # segment or snapshot
+    reader_offset: Int64  # in the file, of the first byte in ``reading``
+    reader_at: Int64
+    reader_end: Int64
+    reader_next: Int64  # whose turn is next
+    reader_crc: Int64
+    # snapshots
+    snapshot_index: Int64  # the newest whole one, 0: none
+    snapshot_term: Int64
+    snapshot_bytes: Int64  # of its file
+    snapshot_revision: Int64
+    snapshot_log_at: Int64  # the log's end when it was taken
+    own_stage: Int64  # OwnStage
+    own_index: Int64  # of the one being written
+    own_term: Int64
+    own_head: Int64  # bytes of the file's header that go before the next frame
+    own_offset: Int64
+    own_log_at: Int64
+    own_out: Int64  # bits of the halves of ``pieces`` that are being written
+    own_wanted: Int64  # 1: a client asked for one
+    own_retry_ns: Int64
+    own_next_ns: Int64  # when the next piece may be written
+    load_index: Int64  # of the one being loaded, or verified
+    load_bytes: Int64
+    load_offset: Int64  # what to read next
+    load_left: Int64  # bytes of the last frame that the store has not taken, in ``scratch`` at LEFT_AT
+    receive_stage: Int64  # ReceiveStage
+    receive_index: Int64
+    receive_term: Int64
+    receive_from: Int64
+    receive_offset: Int64
+    receive_bytes: Int64  # of the file, 0: not known yet
+    receive_out: Int64  # 1: a piece is being written
+    receive_waits: Int64  # ticks since the last piece came
+    receive_retry_ns: Int64  # no snapshot from the leader is begun before
+    # puts that copy a value that is there, as a leader proposed them
+    copies: Int64  # up to ``copy_index``, since all before were applied
+    copy_index: Int64
+    # disk space
+    disk_full: Int64
+    disk_alarm: Int64  # 1: this member raised NOSPACE for its disk or memory, and is to take it back
+    alarm_rest: Int64  # ticks since that alarm was last seen
+    create_retry_ns: Int64
+    alarm_ns: Int64
+
+
+NODE = dtype_of(NodeState)
+
+
+class Statistics(TypedDict):
+    """Counters since the start, for /metrics and Status."""
+
+    ticks: Int64
+    offered: Int64
+    refused: Int64
+    busy: Int64
+    proposals: Int64
+    proposals_failed: Int64  # answered UNAVAILABLE
+    forwarded: Int64
+    forwards_refused: Int64
+    appended: Int64
+    applied: Int64
+    applied_silently: Int64  # this member was the origin, and nobody waited any more
+    reads: Int64
+    reads_serializable: Int64
+    read_rounds: Int64
+    reads_failed: Int64
+    log_writes: Int64
+    log_bytes: Int64
+    log_syncs: Int64
+    marks: Int64
+    leader_changes: Int64
+    elections_won: Int64
+    truncations: Int64
+    messages_sent: Int64
+    messages_received: Int64
+    messages_dropped: Int64
+    peer_bytes_sent: Int64
+    entries_read: Int64
+    snapshots: Int64
+    snapshots_failed: Int64
+    snapshot_bytes: Int64
+    snapshots_sent: Int64
+    snapshots_received: Int64
+    snapshots_loaded: Int64
+    leases_expired: Int64
+    lease_keep_alives: Int64
+    alarms_raised: Int64
+    segments_created: Int64
+    segments_deleted: Int64
+    disk_full: Int64
+
+
+STATISTICS = dtype_of(Statistics)

@@ -1,15 +1,14 @@
 """Send buffers, one per peer: encoded frames that the peer's socket has not taken yet."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy
+from kvbench.store.member.state import MemberState
 
 NO_ROOM = -1
 
 
 @kernel
-def room(member: Any, peer: int, size: int) -> int:
+def room(member: MemberState, peer: int, size: int) -> int:
     """Where in ``outbox`` a frame of at most ``size`` bytes for ``peer`` goes; NO_ROOM also when not connected."""
     state = member.state[0]
     link = member.links[peer]
@@ -31,7 +30,7 @@ def room(member: Any, peer: int, size: int) -> int:
 
 
 @kernel
-def queued(member: Any, peer: int, end: int) -> None:
+def queued(member: MemberState, peer: int, end: int) -> None:
     """A frame was written up to ``end`` of ``outbox``."""
     state = member.state[0]
     link = member.links[peer]

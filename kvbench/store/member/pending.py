@@ -5,12 +5,11 @@ terms never fall. Once an entry of a later term is applied, what was proposed in
 never will be, whoever leads, and can be offered again without being done twice.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.member_records import NO_MEMBER
+from kvbench.store.member.state import MemberState
 
 TIMEOUT, LEADER_FAILED = int(StoreError.TIMEOUT), int(StoreError.TIMEOUT_LEADER_FAILED)
 CONNECTION_LOST = int(StoreError.TIMEOUT_CONNECTION_LOST)
@@ -22,7 +21,7 @@ SWEEPS = 64
 
 
 @kernel
-def reply(member: Any, handle: int, method: int, code: int, size: int) -> None:
+def reply(member: MemberState, handle: int, method: int, code: int, size: int) -> None:
     """Answer a client: with a refusal (code < 0), BUSY, or the ``size`` bytes at the end of ``reply_bytes``."""
     state = member.state[0]
     place = int(state["replies"])
@@ -37,20 +36,20 @@ def reply(member: Any, handle: int, method: int, code: int, size: int) -> None:
 
 
 @kernel
-def owed(member: Any) -> int:
+def owed(member: MemberState) -> int:
     """Answers that clients are still to get."""
     state = member.state[0]
     return len(member.pending) - int(state["pending_free"]) + int(state["read_tail"]) - int(state["read_head"])
 
 
 @kernel
-def may_owe_more(member: Any) -> bool:
+def may_owe_more(member: MemberState) -> bool:
     """Whether, when everyone who waits were answered now, there were still room for another answer."""
     return int(member.state[0]["replies"]) + owed(member) + len(member.commands) < len(member.replies)
 
 
 @kernel
-def await_entry(member: Any, now: int, handle: int, method: int) -> int:
+def await_entry(member: MemberState, now: int, handle: int, method: int) -> int:
     """A new request of a client. Returns its place in ``pending`` (its number is in there), or FREE: not now.
 
     That is when ``pending`` is full, and before the number of this start is durable: after a power loss the next start
@@ -77,7 +76,7 @@ def await_entry(member: Any, now: int, handle: int, method: int) -> int:
 
 
 @kernel
-def waiting(member: Any, boot: int, request: int) -> int:
+def waiting(member: MemberState, boot: int, request: int) -> int:
     """The place of the request of this member with that number, or FREE: nobody waits for it (any more)."""
     if boot != member.state[0]["boot"] or request < 0:
         return FREE
@@ -86,7 +85,7 @@ def waiting(member: Any, boot: int, request: int) -> int:
 
 
 @kernel
-def let_go(member: Any, slot: int) -> None:
+def let_go(member: MemberState, slot: int) -> None:
     """The request has been answered."""
     state = member.state[0]
     entry = member.pending[slot]
@@ -98,14 +97,14 @@ def let_go(member: Any, slot: int) -> None:
 
 
 @kernel
-def give_back(member: Any, slot: int) -> None:
+def give_back(member: MemberState, slot: int) -> None:
     """The request that was just given this place is not taken after all."""
     member.pending[slot]["forwarded"] = NO_MEMBER
     let_go(member, slot)
 
 
 @kernel
-def give_up(member: Any, slot: int, code: int) -> None:
+def give_up(member: MemberState, slot: int, code: int) -> None:
     """Answer a request with a refusal, or give it back to be offered again (BUSY)."""
     entry = member.pending[slot]
     reply(member, int(entry["handle"]), int(entry["method"]), code, 0)
@@ -114,7 +113,7 @@ def give_up(member: Any, slot: int, code: int) -> None:
 
 
 @kernel
-def await_lease(member: Any, now: int, handle: int, method: int, lease_id: int, keys: int) -> int:
+def await_lease(member: MemberState, now: int, handle: int, method: int, lease_id: int, keys: int) -> int:
     """A question about a lease that the leader is to be asked. Returns as ``await_entry``."""
     slot = await_entry(member, now, handle, method)
     if slot != FREE:
@@ -125,7 +124,7 @@ def await_lease(member: Any, now: int, handle: int, method: int, lease_id: int, 
 
 
 @kernel
-def take_back(member: Any, peer: int) -> None:
+def take_back(member: MemberState, peer: int) -> None:
     """``peer`` (NO_MEMBER: whoever it was) will not answer any more: ask about leases again, and wait for the rest."""
     if owed(member) == 0:
         return
@@ -142,7 +141,7 @@ def take_back(member: Any, peer: int) -> None:
 
 
 @kernel
-def return_lost(member: Any, term: int) -> None:
+def return_lost(member: MemberState, term: int) -> None:
     """An entry of ``term`` is applied: give back what was proposed in earlier ones and will never be applied."""
     state = member.state[0]
     if term <= state["applied_term"]:
@@ -157,7 +156,7 @@ def return_lost(member: Any, term: int) -> None:
 
 
 @kernel
-def give_up_skipped(member: Any) -> None:
+def give_up_skipped(member: MemberState) -> None:
     """A snapshot replaces the state: whether it holds what was proposed is not known, nor will be."""
     if owed(member) == 0:
         return
@@ -168,7 +167,7 @@ def give_up_skipped(member: Any) -> None:
 
 
 @kernel
-def has_majority_since(member: Any, since_ns: int) -> bool:
+def has_majority_since(member: MemberState, since_ns: int) -> bool:
     """Whether this member has been connected to a majority, itself included, since then."""
     members = int(member.state[0]["members"])
     count = 1
@@ -180,7 +179,7 @@ def has_majority_since(member: Any, since_ns: int) -> bool:
 
 
 @kernel
-def why_late(member: Any, deadline_ns: int) -> int:
+def why_late(member: MemberState, deadline_ns: int) -> int:
     """Why a write may have had no answer in time, as etcd guesses (etcdserver/server.go, parseProposeCtxErr)."""
     state = member.state[0]
     began, led = deadline_ns - int(state["request_timeout_ns"]), int(state["led_ns"])
@@ -196,7 +195,7 @@ def why_late(member: Any, deadline_ns: int) -> int:
 
 
 @kernel
-def give_up_late(member: Any, now: int) -> None:
+def give_up_late(member: MemberState, now: int) -> None:
     """A tick: refuse requests that waited too long, a part of the table at a time."""
     state = member.state[0]
     total = len(member.pending)

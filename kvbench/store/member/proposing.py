@@ -1,10 +1,9 @@
 """Entries: a leader's proposals, and what other members forward to it."""
 
-from typing import Any
-
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.entries import ALARM, LEASE_GRANT, NO_ORIGIN, NOOP, PREFIX_BYTES, PUT, EntryKind
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt import rng
@@ -16,6 +15,7 @@ from kvbench.store.member.codes import BUSY
 from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import NO_REQUEST
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.store.raft.terms import size_between
@@ -32,13 +32,13 @@ ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 
 
 @kernel
-def is_full(member: Any) -> bool:
+def is_full(member: MemberState) -> bool:
     """Whether this member's disk or memory has no room for new data."""
     return bool(member.state[0]["disk_full"] != 0) or is_short(member.store, 1)
 
 
 @kernel
-def choose_lease(member: Any) -> int:
+def choose_lease(member: MemberState) -> int:
     """The id of a lease that does not exist."""
     state = member.state[0]
     while True:
@@ -49,7 +49,7 @@ def choose_lease(member: Any) -> int:
 
 
 @kernel
-def count_copies(member: Any, method: int, buf: Any, at: int, size: int) -> bool:
+def count_copies(member: MemberState, method: int, buf: Buffer, at: int, size: int) -> bool:
     """Whether a request may be proposed although it and those on their way copy values that are there; it counts then.
 
     What they copy is not in the log, which bounds everything else.
@@ -71,7 +71,7 @@ def count_copies(member: Any, method: int, buf: Any, at: int, size: int) -> bool
 
 @kernel
 def propose(
-    member: Any, now: int, kind: int, origin: int, boot: int, request: int, buf: Any, at: int, size: int
+    member: MemberState, now: int, kind: int, origin: int, boot: int, request: int, buf: Buffer, at: int, size: int
 ) -> int:
     """A leader appends an entry. Returns its index, 0 when there is no room for it, or a negative code of ``raft``."""
     if not log_append.has_room(member.log, PREFIX_BYTES + size):
@@ -91,7 +91,7 @@ def propose(
 
 
 @kernel
-def begin_term(member: Any, now: int) -> None:
+def begin_term(member: MemberState, now: int) -> None:
     """A new leader's first entry, as soon as there is room for it."""
     if not log_append.has_room(member.log, PREFIX_BYTES):
         return
@@ -102,7 +102,7 @@ def begin_term(member: Any, now: int) -> None:
 
 
 @kernel
-def submit(member: Any, now: int, kind: int, slot: int, buf: Any, at: int, size: int) -> int:
+def submit(member: MemberState, now: int, kind: int, slot: int, buf: Buffer, at: int, size: int) -> int:
     """Have an entry made of a request of this member: the one at ``slot`` of ``pending``, or one that nobody awaits.
 
     Returns 0, or BUSY: nothing was done.
@@ -140,7 +140,7 @@ def submit(member: Any, now: int, kind: int, slot: int, buf: Any, at: int, size:
 
 
 @kernel
-def refuse(member: Any, sender: int, boot: int, request: int, code: int) -> None:
+def refuse(member: MemberState, sender: int, boot: int, request: int, code: int) -> None:
     """Tell a member that its request was not proposed; when that does not go out, its client's deadline will pass."""
     to = room(member, sender, peer.FRAME_BYTES_MIN)
     if request < 0 or to < 0:
@@ -150,7 +150,7 @@ def refuse(member: Any, sender: int, boot: int, request: int, code: int) -> None
 
 
 @kernel
-def is_repeated(member: Any, sender: int, boot: int, request: int) -> bool:
+def is_repeated(member: MemberState, sender: int, boot: int, request: int) -> bool:
     """Whether a request came before, or others after it: members number theirs in the order in which they send them.
 
     It may have been proposed then, so it must not be again, nor be refused as if it had not.
@@ -169,7 +169,7 @@ def is_repeated(member: Any, sender: int, boot: int, request: int) -> bool:
 
 
 @kernel
-def on_forward(member: Any, now: int, sender: int, buf: Any, at: int, end: int) -> int:
+def on_forward(member: MemberState, now: int, sender: int, buf: Buffer, at: int, end: int) -> int:
     """FORWARD: propose it, if this is the leader of the term that the sender believes in."""
     state = member.state[0]
     raft = member.raft.state[0]
@@ -197,7 +197,7 @@ def on_forward(member: Any, now: int, sender: int, buf: Any, at: int, end: int) 
 
 
 @kernel
-def write_alarm(member: Any, action: int) -> int:
+def write_alarm(member: MemberState, action: int) -> int:
     """An AlarmRequest about NOSPACE of this member, in ``scratch``. Returns its length."""
     state = member.state[0]
     end = write_varint_field(member.scratch, 0, 1, action)
@@ -206,7 +206,7 @@ def write_alarm(member: Any, action: int) -> int:
 
 
 @kernel
-def raise_alarm(member: Any, now: int, action: int) -> None:
+def raise_alarm(member: MemberState, now: int, action: int) -> None:
     """Propose that NOSPACE holds, or no longer; not more often than once a second."""
     state = member.state[0]
     if now < state["alarm_ns"]:

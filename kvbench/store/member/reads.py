@@ -5,18 +5,18 @@ round that is out, the others for the next one. A keep-alive of a lease, or a qu
 leader: confirmed means that it still was the leader after the request came.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import leases, reads
 from kvbench.store.keyspace.keyspace_records import NO_ROOM
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.leases import SECOND_NS, is_due, renew, revoke, sort_by_deadline
-from kvbench.store.member.member_records import ASK, NO_MEMBER
+from kvbench.store.member.member_records import ASK, NO_MEMBER, WaitingRead
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import FREE, await_lease, reply
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer
@@ -33,7 +33,7 @@ ANSWER_BYTES_MIN = 1024
 
 
 @kernel
-def enqueue(member: Any, now: int, handle: int, method: int, buf: Any, at: int, size: int) -> int:
+def enqueue(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, size: int) -> int:
     """A read whose request is the ``size`` bytes at ``buf[at]``. Returns 0, or BUSY."""
     state = member.state[0]
     tail, total = int(state["read_tail"]), len(member.read_bytes)
@@ -68,7 +68,7 @@ def enqueue(member: Any, now: int, handle: int, method: int, buf: Any, at: int, 
 
 
 @kernel
-def leave(member: Any) -> None:
+def leave(member: MemberState) -> None:
     """The oldest read is answered."""
     state = member.state[0]
     head = int(state["read_head"])
@@ -79,7 +79,7 @@ def leave(member: Any) -> None:
 
 
 @kernel
-def ask(member: Any, now: int) -> None:
+def ask(member: MemberState, now: int) -> None:
     """Ask for a read index for all that have come since the last round, unless one is out that may still come back."""
     state = member.state[0]
     tail = int(state["read_tail"])
@@ -98,7 +98,7 @@ def ask(member: Any, now: int) -> None:
 
 
 @kernel
-def ask_again(member: Any) -> None:
+def ask_again(member: MemberState) -> None:
     """Term or leader changed: the round that is out will not come back.
 
     Questions about leases may wait for an entry that will never be applied now; they are answered all the same.
@@ -112,7 +112,7 @@ def ask_again(member: Any) -> None:
 
 
 @kernel
-def confirm(member: Any) -> None:
+def confirm(member: MemberState) -> None:
     """Take the read indexes that ``raft`` has found."""
     state = member.state[0]
     raft = member.raft.state[0]
@@ -129,7 +129,7 @@ def confirm(member: Any) -> None:
 
 
 @kernel
-def remaining_s(member: Any, now: int, read: Any) -> int:
+def remaining_s(member: MemberState, now: int, read: WaitingRead) -> int:
     """What the leader says of a lease: its time to live in seconds, renewed by a keep-alive; NO_LEASE; ASK: wait.
 
     A lease that is due is waited for until it is revoked, or this member no longer leads.
@@ -149,7 +149,7 @@ def remaining_s(member: Any, now: int, read: Any) -> int:
 
 
 @kernel
-def write_lease(member: Any, read: Any, ttl_s: int) -> int:
+def write_lease(member: MemberState, read: WaitingRead, ttl_s: int) -> int:
     """The response about a lease, at the end of ``reply_bytes``. Returns its bytes, or NO_ROOM."""
     to, limit = int(member.state[0]["reply_end"]), len(member.reply_bytes)
     lease_id = int(read["lease_id"])
@@ -161,7 +161,7 @@ def write_lease(member: Any, read: Any, ttl_s: int) -> int:
 
 
 @kernel
-def answer_asker(member: Any, read: Any, code: int, ttl_s: int) -> None:
+def answer_asker(member: MemberState, read: WaitingRead, code: int, ttl_s: int) -> None:
     """Tell another member about a lease."""
     asker = int(read["asker"])
     to = room(member, asker, peer.FRAME_BYTES_MIN)
@@ -173,7 +173,7 @@ def answer_asker(member: Any, read: Any, code: int, ttl_s: int) -> None:
 
 
 @kernel
-def answer_lease(member: Any, now: int, read: Any) -> int:
+def answer_lease(member: MemberState, now: int, read: WaitingRead) -> int:
     """Answer a keep-alive, or a question about a lease. Returns DONE, FULL or WAIT.
 
     A client that asked this member when it led is answered by whoever leads now.
@@ -198,7 +198,7 @@ def answer_lease(member: Any, now: int, read: Any) -> int:
 
 
 @kernel
-def finish(member: Any, read: Any, size: int) -> int:
+def finish(member: MemberState, read: WaitingRead, size: int) -> int:
     """Reply with the ``size`` bytes that are there, or a refusal (size < 0). Returns DONE, or FULL: not now."""
     if size == NO_ROOM:
         if member.state[0]["reply_end"] > 0:
@@ -210,7 +210,7 @@ def finish(member: Any, read: Any, size: int) -> int:
 
 
 @kernel
-def answer(member: Any, now: int, read: Any) -> int:
+def answer(member: MemberState, now: int, read: WaitingRead) -> int:
     """Answer a read whose index is applied. Returns DONE, FULL or WAIT."""
     method = int(read["method"])
     if method == LEASE_KEEP_ALIVE or method == LEASE_TIME_TO_LIVE:
@@ -229,7 +229,7 @@ def answer(member: Any, now: int, read: Any) -> int:
 
 
 @kernel
-def serve(member: Any, now: int) -> int:
+def serve(member: MemberState, now: int) -> int:
     """Answer what can be answered, up to a limit. Returns 1 when there is more to do."""
     state = member.state[0]
     confirm(member)
@@ -252,7 +252,7 @@ def serve(member: Any, now: int) -> int:
 
 
 @kernel
-def read_now(member: Any, now: int, handle: int, method: int, buf: Any, at: int, end: int) -> int:
+def read_now(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
     """Answer a serializable read from what is here. Returns 0, or BUSY."""
     to, limit = int(member.state[0]["reply_end"]), len(member.reply_bytes)
     size = reads.read(member.store, method, buf, at, end, member.reply_bytes, to, limit)
@@ -266,7 +266,7 @@ def read_now(member: Any, now: int, handle: int, method: int, buf: Any, at: int,
 
 
 @kernel
-def give_up_late(member: Any, now: int) -> None:
+def give_up_late(member: MemberState, now: int) -> None:
     """A tick: refuse reads that waited too long. They came in order, so the oldest is the first to be late."""
     state = member.state[0]
     while state["read_head"] < state["read_tail"]:

@@ -1,8 +1,7 @@
 """Handles frames from other members: Raft messages, forwarded requests, leases, snapshot pieces."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.entries import PREFIX_BYTES
 from kvbench.ops.store_errors import StoreError, is_store_error
 from kvbench.rt.buffer import load_le32
@@ -14,15 +13,16 @@ from kvbench.store.member.pending import FREE, give_up, waiting
 from kvbench.store.member.proposing import on_forward
 from kvbench.store.member.snapshot_receive import on_chunk, want_snapshot
 from kvbench.store.member.snapshot_send import on_wanted
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core, raft_records
-from kvbench.store.raft.raft_records import APPEND, ENTRIES, SNAPSHOT_WANTED
+from kvbench.store.raft.raft_records import APPEND, ENTRIES, SNAPSHOT_WANTED, Message
 from kvbench.wire import peer
 
 TOO_MANY_REQUESTS = int(StoreError.TOO_MANY_REQUESTS)
 
 
 @kernel
-def entries_bytes(buf: Any, at: int, end: int) -> int:
+def entries_bytes(buf: Buffer, at: int, end: int) -> int:
     """Bytes of the payloads of a message's entries, or ENTRIES when one is too short to be one."""
     total = 0
     while at < end:
@@ -35,7 +35,7 @@ def entries_bytes(buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def store_entries(member: Any, buf: Any, at: int, message: Any) -> None:
+def store_entries(member: MemberState, buf: Buffer, at: int, message: Message) -> None:
     """Append what ``raft`` accepted of an APPEND to the log."""
     raft = member.raft.state[0]
     first, last = int(raft["accept_from"]), int(raft["accept_to"])
@@ -56,7 +56,7 @@ def store_entries(member: Any, buf: Any, at: int, message: Any) -> None:
 
 
 @kernel
-def on_message(member: Any, now: int, buf: Any, at: int, end: int) -> int:
+def on_message(member: MemberState, now: int, buf: Buffer, at: int, end: int) -> int:
     """MESSAGE: let ``raft`` take it in, and store its entries. One whose entries find no room counts as lost."""
     message = member.incoming[0]
     start = peer.read_message(buf, at, end, message)
@@ -83,7 +83,7 @@ def on_message(member: Any, now: int, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def on_refused(member: Any, buf: Any, at: int) -> int:
+def on_refused(member: MemberState, buf: Buffer, at: int) -> int:
     """FORWARD_REFUSED: the client's request was not proposed. Without a reason of its own it is offered again."""
     code = peer.number(buf, at, peer.REFUSED_CODE)
     if not is_store_error(code):
@@ -95,7 +95,7 @@ def on_refused(member: Any, buf: Any, at: int) -> int:
 
 
 @kernel
-def receive(member: Any, now: int, sender: int, buf: Any, at: int, end: int) -> int:
+def receive(member: MemberState, now: int, sender: int, buf: Buffer, at: int, end: int) -> int:
     """A whole frame from a member. Returns 0, or a PeerError."""
     kind = peer.open_frame(buf, at, end)
     if kind < 0:

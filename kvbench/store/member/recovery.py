@@ -6,9 +6,10 @@ by the member's own reads once it advances, so a start and the installation of a
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Protocol
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt import rng
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.log_records import LogDamage
@@ -47,7 +48,7 @@ NO_SNAPSHOT = SnapshotFile()
 
 
 @kernel
-def scan(member: Any, buf: Any, at: int, end: int) -> int:
+def scan(member: MemberState, buf: Buffer, at: int, end: int) -> int:
     """Take up the records of a segment in log and ``raft``. Returns what it stopped at, or a code of ``raft``."""
     raft = member.raft.state[0]
     base = int(raft["base_index"])
@@ -69,7 +70,7 @@ def scan(member: Any, buf: Any, at: int, end: int) -> int:
             terms.truncate(member.raft, base + 1)
 
 
-def scan_all(member: MemberState, buf: Any, at: int, end: int) -> int:
+def scan_all(member: MemberState, buf: Buffer, at: int, end: int) -> int:
     """``scan``. Raises ValueError when the log has more terms behind the snapshot than there are places for."""
     code = int(scan(member, buf, at, end))
     if code == TOO_MANY_TERMS:
@@ -77,7 +78,9 @@ def scan_all(member: MemberState, buf: Any, at: int, end: int) -> int:
     return code
 
 
-def recover(member: MemberState, segments: Sequence[Segment], mark: Any, snapshot: Snapshot = NO_SNAPSHOT) -> Replayed:
+def recover(
+    member: MemberState, segments: Sequence[Segment], mark: Buffer | None, snapshot: Snapshot = NO_SNAPSHOT
+) -> Replayed:
     """Bring a new member to where its disk says it was. ``mark``: its file's bytes, None: it was never started.
 
     The caller then makes the cuts that the result names, makes all segments durable, and advances the member; before

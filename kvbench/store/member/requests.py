@@ -1,10 +1,9 @@
 """Admission of clients' requests: refuses what cannot be done, then proposes a write or queues a read."""
 
-from typing import Any
-
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.entries import EntryKind
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import requests
@@ -14,6 +13,7 @@ from kvbench.store.member.lease_calls import offer_lease
 from kvbench.store.member.pending import FREE, await_entry, give_back, may_owe_more
 from kvbench.store.member.proposing import ACTIVATE, is_full, raise_alarm, submit
 from kvbench.store.member.reads import ANSWER_BYTES_MIN, enqueue, read_now
+from kvbench.store.member.state import MemberState
 from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME_TO_LIVE, METHODS, Method
 
 NO_SPACE, REQUEST_TOO_LARGE = int(StoreError.NO_SPACE), int(StoreError.REQUEST_TOO_LARGE)
@@ -37,7 +37,7 @@ _ENTRY_KIND = _entry_kinds()
 
 
 @kernel
-def refuses_for_space(member: Any, now: int, method: int, buf: Any, at: int, end: int) -> bool:
+def refuses_for_space(member: MemberState, now: int, method: int, buf: Buffer, at: int, end: int) -> bool:
     """Whether a write must be refused because disk, memory or quota are full; the quota's alarm is raised then."""
     state = member.state[0]
     store = member.store.state[0]
@@ -53,7 +53,9 @@ def refuses_for_space(member: Any, now: int, method: int, buf: Any, at: int, end
 
 
 @kernel
-def offer_write(member: Any, now: int, handle: int, method: int, kind: int, buf: Any, at: int, end: int) -> int:
+def offer_write(
+    member: MemberState, now: int, handle: int, method: int, kind: int, buf: Buffer, at: int, end: int
+) -> int:
     """A request that becomes an entry. Returns 0, BUSY, or a StoreError."""
     if end - at > member.state[0]["request_bytes_max"]:
         return REQUEST_TOO_LARGE
@@ -71,7 +73,7 @@ def offer_write(member: Any, now: int, handle: int, method: int, kind: int, buf:
 
 
 @kernel
-def admit(member: Any, now: int, handle: int, method: int, buf: Any, at: int, end: int) -> int:
+def admit(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
     """A client's request. Returns 0: taken, a REPLY will come; BUSY: not now; or a StoreError."""
     state = member.state[0]
     if state["failed"] != 0 or state["stopping"] != 0:

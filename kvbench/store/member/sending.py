@@ -5,14 +5,13 @@ own when there is no room, or when their entries must be read back from the disk
 dropped, which ``raft`` can bear. An APPEND may go out in pieces, each of which is one itself.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.log import append as log_append
 from kvbench.store.log.log_records import NOT_IN_MEMORY
 from kvbench.store.member.outbox import queued, room
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
-from kvbench.store.raft.raft_records import APPEND, LEADER, RUNS_IN_MESSAGE, SNAPSHOT
+from kvbench.store.raft.raft_records import APPEND, LEADER, RUNS_IN_MESSAGE, SNAPSHOT, Message
 from kvbench.wire import peer as frames
 
 MESSAGE_BYTES_MAX = frames.HEADER_BYTES + 8 * (frames.MESSAGE_NUMBERS + 2 * RUNS_IN_MESSAGE)
@@ -21,7 +20,7 @@ PIECE = 1
 
 
 @kernel
-def lose(member: Any, message: Any) -> None:
+def lose(member: MemberState, message: Message) -> None:
     """A message cannot be sent: ``raft`` must know of those that it counts on."""
     to = int(message["to"])
     if message["kind"] == APPEND:
@@ -32,7 +31,7 @@ def lose(member: Any, message: Any) -> None:
 
 
 @kernel
-def write(member: Any, message: Any) -> int:
+def write(member: MemberState, message: Message) -> int:
     """Write the frame of a message without entries. Returns 1, or 0 when there is no room."""
     to = int(message["to"])
     at = room(member, to, MESSAGE_BYTES_MAX)
@@ -44,7 +43,7 @@ def write(member: Any, message: Any) -> int:
 
 
 @kernel
-def announce_snapshot(member: Any, message: Any) -> None:
+def announce_snapshot(member: MemberState, message: Message) -> None:
     """SNAPSHOT: tell the peer which snapshot it can ask for: the newest."""
     state = member.state[0]
     link = member.links[int(message["to"])]
@@ -64,7 +63,7 @@ def announce_snapshot(member: Any, message: Any) -> None:
 
 
 @kernel
-def send_message(member: Any, place: int) -> None:
+def send_message(member: MemberState, place: int) -> None:
     """Send ``raft.outbox[place]``, or queue it, or lose it."""
     message = member.raft.outbox[place]
     to = int(message["to"])
@@ -86,7 +85,7 @@ def send_message(member: Any, place: int) -> None:
 
 
 @kernel
-def take_messages(member: Any) -> None:
+def take_messages(member: MemberState) -> None:
     """Take what may leave of ``raft``'s messages; the others stay until the mark is durable."""
     raft = member.raft.state[0]
     durable = int(member.state[0]["mark_hard_state"])
@@ -102,7 +101,7 @@ def take_messages(member: Any) -> None:
 
 
 @kernel
-def drop_queued(member: Any, peer: int) -> None:
+def drop_queued(member: MemberState, peer: int) -> None:
     """Forget the oldest APPEND that waits."""
     link = member.links[peer]
     link["head"] = (int(link["head"]) + 1) % int(member.state[0]["queued_max"])
@@ -110,20 +109,20 @@ def drop_queued(member: Any, peer: int) -> None:
 
 
 @kernel
-def queued_at(member: Any, peer: int) -> int:
+def queued_at(member: MemberState, peer: int) -> int:
     """The place of the oldest APPEND that waits for a peer."""
     queued_max = int(member.state[0]["queued_max"])
     return peer * queued_max + int(member.links[peer]["head"])
 
 
 @kernel
-def run_last(message: Any) -> int:
+def run_last(message: Message) -> int:
     """The last of an APPEND's entries that has the term of the first: a piece holds one term's entries."""
     return int(message["runs"][1]["index"]) - 1 if message["run_count"] > 1 else int(message["last"])
 
 
 @kernel
-def begin_piece(member: Any, place: int, at: int, last: int) -> int:
+def begin_piece(member: MemberState, place: int, at: int, last: int) -> int:
     """Write the numbers of the APPEND of ``queued[place]`` with entries up to ``last``. Returns where those begin."""
     member.incoming[PIECE] = member.queued[place]
     piece = member.incoming[PIECE]
@@ -133,7 +132,7 @@ def begin_piece(member: Any, place: int, at: int, last: int) -> int:
 
 
 @kernel
-def end_piece(member: Any, peer: int, place: int, at: int, end: int, last: int) -> None:
+def end_piece(member: MemberState, peer: int, place: int, at: int, end: int, last: int) -> None:
     """The piece is written: send it. What remains of the APPEND stays in the queue."""
     queued(member, peer, frames.seal(member.outbox, at, end, frames.MESSAGE, int(member.state[0]["member"])))
     message = member.queued[place]
@@ -154,7 +153,7 @@ def end_piece(member: Any, peer: int, place: int, at: int, end: int, last: int) 
 
 
 @kernel
-def send_from_memory(member: Any, peer: int, place: int) -> int:
+def send_from_memory(member: MemberState, peer: int, place: int) -> int:
     """Send the next piece of an APPEND whose entries are in memory. Returns 1, or 0 when there is no room."""
     message = member.queued[place]
     first, end = int(message["first"]), run_last(message)
@@ -180,7 +179,7 @@ def send_from_memory(member: Any, peer: int, place: int) -> int:
 
 
 @kernel
-def send_queued(member: Any, peer: int) -> None:
+def send_queued(member: MemberState, peer: int) -> None:
     """Send the APPENDs that wait for a peer, as far as there is room and their entries are in memory."""
     raft = member.raft.state[0]
     link = member.links[peer]
@@ -203,7 +202,7 @@ def send_queued(member: Any, peer: int) -> None:
 
 
 @kernel
-def send_all(member: Any) -> None:
+def send_all(member: MemberState) -> None:
     """Take ``raft``'s messages, and send what waits."""
     take_messages(member)
     for peer in range(int(member.state[0]["members"])):

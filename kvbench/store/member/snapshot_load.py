@@ -1,7 +1,5 @@
 """Reading a snapshot's file: to check a received one, and to fill the store, at the start or when one is installed."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import snapshot_load
@@ -12,7 +10,7 @@ from kvbench.store.member.disk_commands import fail
 from kvbench.store.member.disk_reading import LOAD, release
 from kvbench.store.member.leases import renew_all
 from kvbench.store.member.member_records import File
-from kvbench.store.member.state import READ_AT
+from kvbench.store.member.state import READ_AT, MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER
 
@@ -24,7 +22,7 @@ MORE, WHOLE, DAMAGED = 0, 1, -1
 
 
 @kernel
-def begin_load(member: Any, index: int, size: int) -> None:
+def begin_load(member: MemberState, index: int, size: int) -> None:
     """Fill the store anew from the snapshot at ``index``, whose file has ``size`` bytes."""
     state = member.state[0]
     state["loading"] = 1
@@ -33,7 +31,7 @@ def begin_load(member: Any, index: int, size: int) -> None:
 
 
 @kernel
-def begin_file(member: Any, index: int, size: int) -> None:
+def begin_file(member: MemberState, index: int, size: int) -> None:
     """Read a snapshot's file from its beginning."""
     state = member.state[0]
     state["load_index"] = index
@@ -44,7 +42,7 @@ def begin_file(member: Any, index: int, size: int) -> None:
 
 
 @kernel
-def read_header(member: Any) -> int:
+def read_header(member: MemberState) -> int:
     """The file begins with the header of this cluster's snapshot at ``load_index``: its bytes, 0 or negative if not."""
     state = member.state[0]
     size = log_snapshot.read_snapshot_header(member.load_stream, member.reading, READ_AT, int(state["reader_end"]))
@@ -55,7 +53,7 @@ def read_header(member: Any) -> int:
 
 
 @kernel
-def take_frame(member: Any) -> int:
+def take_frame(member: MemberState) -> int:
     """Give the store a frame's payload, behind what it left of the one before. Returns 0, or DAMAGED."""
     state = member.state[0]
     stream = member.load_stream[0]
@@ -72,7 +70,7 @@ def take_frame(member: Any) -> int:
 
 
 @kernel
-def go_through(member: Any) -> int:
+def go_through(member: MemberState) -> int:
     """Go on through what was read of a snapshot, a bounded part of it. Returns MORE, WHOLE, or DAMAGED."""
     state = member.state[0]
     stream = member.load_stream[0]
@@ -101,7 +99,7 @@ def go_through(member: Any) -> int:
 
 
 @kernel
-def load_some(member: Any, now: int) -> int:
+def load_some(member: MemberState, now: int) -> int:
     """Go on filling the store. Returns 1 when more was read already."""
     state = member.state[0]
     if state["loading"] == 0 or state["reader"] != LOAD or state["reader_ready"] == 0:

@@ -1,8 +1,7 @@
 """A snapshot from the leader: piece by piece into a file, which is checked, made durable, and then replaces the log."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy
 from kvbench.store.log import durability
 from kvbench.store.member.codes import LOG_DAMAGED
@@ -12,7 +11,7 @@ from kvbench.store.member.member_records import (
     REMOVED,
     RENAMED,
     SYNCED,
-    Buffer,
+    DiskBuffer,
     DiskKind,
     File,
     Purpose,
@@ -24,13 +23,13 @@ from kvbench.store.member.pending import give_up_skipped
 from kvbench.store.member.snapshot_load import DAMAGED, MORE, begin_file, begin_load, go_through
 from kvbench.store.member.snapshot_write import IDLE as NO_OWN
 from kvbench.store.member.snapshot_write import RETRY_NS, adopt, give_up_own
-from kvbench.store.member.state import PIECE_MARGIN_BYTES
+from kvbench.store.member.state import PIECE_MARGIN_BYTES, MemberState
 from kvbench.store.raft import core
 from kvbench.wire import peer as frames
 
 WRITE, SYNC, RENAME, DELETE = (int(DiskKind[name]) for name in ("WRITE", "SYNC", "RENAME", "DELETE"))
 FOREIGN_FILE, SNAPSHOT_FILE, SEGMENT_FILE = int(File.FOREIGN_SNAPSHOT), int(File.SNAPSHOT), int(File.SEGMENT)
-PIECES, FOREIGN, SNAPSHOT_QUEUE = int(Buffer.PIECES), int(Purpose.FOREIGN), int(Queue.SNAPSHOT)
+PIECES, FOREIGN, SNAPSHOT_QUEUE = int(DiskBuffer.PIECES), int(Purpose.FOREIGN), int(Queue.SNAPSHOT)
 IDLE, RECEIVING, SYNCING, VERIFYING, RENAMING, INSTALLING = (int(stage) for stage in ReceiveStage)
 PIECE = 0
 GIVEN_UP = -1
@@ -42,7 +41,7 @@ ELECTIONS_MAX = 4
 
 
 @kernel
-def ask(member: Any) -> None:
+def ask(member: MemberState) -> None:
     """Ask for the next piece, or say that all is there."""
     state = member.state[0]
     peer = int(state["receive_from"])
@@ -53,7 +52,7 @@ def ask(member: Any) -> None:
 
 
 @kernel
-def decline(member: Any, peer: int, index: int) -> None:
+def decline(member: MemberState, peer: int, index: int) -> None:
     """Tell the leader that its snapshot cannot be had now. It keeps the file until then, and may announce it again."""
     to = room(member, peer, frames.FRAME_BYTES_MIN)
     if to >= 0:
@@ -62,7 +61,7 @@ def decline(member: Any, peer: int, index: int) -> None:
 
 
 @kernel
-def want_snapshot(member: Any, now: int, sender: int, index: int, term: int) -> None:
+def want_snapshot(member: MemberState, now: int, sender: int, index: int, term: int) -> None:
     """The leader has announced a snapshot that this member needs."""
     state = member.state[0]
     stage = state["receive_stage"]
@@ -84,7 +83,7 @@ def want_snapshot(member: Any, now: int, sender: int, index: int, term: int) -> 
 
 
 @kernel
-def give_up_receiving(member: Any) -> None:
+def give_up_receiving(member: MemberState) -> None:
     """What there is of the snapshot is of no use."""
     state = member.state[0]
     if state["receive_stage"] == IDLE:
@@ -95,7 +94,7 @@ def give_up_receiving(member: Any) -> None:
 
 
 @kernel
-def on_chunk(member: Any, sender: int, buf: Any, at: int, end: int) -> int:
+def on_chunk(member: MemberState, sender: int, buf: Buffer, at: int, end: int) -> int:
     """SNAPSHOT_CHUNK: the next piece, when it is the one that was asked for."""
     state = member.state[0]
     start = frames.bytes_at(at, frames.CHUNK_NUMBERS)
@@ -124,7 +123,7 @@ def on_chunk(member: Any, sender: int, buf: Any, at: int, end: int) -> int:
 
 
 @kernel
-def piece_written(member: Any) -> None:
+def piece_written(member: MemberState) -> None:
     """A piece is in the file: ask for the next one; behind the last one, make all durable."""
     state = member.state[0]
     state["receive_out"] = 0
@@ -137,7 +136,7 @@ def piece_written(member: Any) -> None:
 
 
 @kernel
-def foreign_written(member: Any, now: int, a: int, result: int) -> None:
+def foreign_written(member: MemberState, now: int, a: int, result: int) -> None:
     """A piece is written, or all is synced, or the file has its name."""
     state = member.state[0]
     if a == REMOVED:
@@ -160,7 +159,7 @@ def foreign_written(member: Any, now: int, a: int, result: int) -> None:
 
 
 @kernel
-def verify_some(member: Any) -> int:
+def verify_some(member: MemberState) -> int:
     """Go on checking what was received. Returns 1 when more was read already."""
     state = member.state[0]
     if state["receive_stage"] != VERIFYING or state["reader"] != LOAD or state["reader_ready"] == 0:
@@ -182,7 +181,7 @@ def verify_some(member: Any) -> int:
 
 
 @kernel
-def install(member: Any) -> int:
+def install(member: MemberState) -> int:
     """Let the snapshot replace the log, once nothing of either state is being written. Returns 1 when that is done."""
     state = member.state[0]
     log = member.log.state[0]
@@ -207,7 +206,7 @@ def install(member: Any) -> int:
 
 
 @kernel
-def tick_receiving(member: Any) -> None:
+def tick_receiving(member: MemberState) -> None:
     """A tick: ask again, or give up."""
     state = member.state[0]
     if state["receive_stage"] != RECEIVING or state["receive_out"] != 0:

@@ -1,11 +1,10 @@
 """Snapshots for members that need what this one's log no longer has: they ask for piece after piece."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.store.member.disk_reading import release
 from kvbench.store.member.outbox import queued, room
-from kvbench.store.member.state import READ_AT
+from kvbench.store.member.state import READ_AT, MemberState
 from kvbench.store.raft import core
 from kvbench.wire import peer as frames
 
@@ -14,7 +13,7 @@ ELECTIONS_MAX = 5
 
 
 @kernel
-def end_sending(member: Any, peer: int, ok: int) -> None:
+def end_sending(member: MemberState, peer: int, ok: int) -> None:
     """All was sent (ok 1), or no more will be."""
     link = member.links[peer]
     if link["snapshot_index"] == 0:
@@ -26,13 +25,13 @@ def end_sending(member: Any, peer: int, ok: int) -> None:
 
 
 @kernel
-def give_up_sending(member: Any, peer: int) -> None:
+def give_up_sending(member: MemberState, peer: int) -> None:
     """The peer will get no more of the snapshot that it was getting."""
     end_sending(member, peer, 0)
 
 
 @kernel
-def is_sending(member: Any) -> bool:
+def is_sending(member: MemberState) -> bool:
     """Whether a member is getting a snapshot."""
     count = 0
     for peer in range(int(member.state[0]["members"])):
@@ -41,7 +40,7 @@ def is_sending(member: Any) -> bool:
 
 
 @kernel
-def on_wanted(member: Any, sender: int, buf: Any, at: int) -> int:
+def on_wanted(member: MemberState, sender: int, buf: Buffer, at: int) -> int:
     """SNAPSHOT_WANTED: the piece that the peer wants next; or it has all, or gives up."""
     link = member.links[sender]
     offset = frames.number(buf, at, frames.WANTED_OFFSET)
@@ -56,7 +55,7 @@ def on_wanted(member: Any, sender: int, buf: Any, at: int) -> int:
 
 
 @kernel
-def send_chunk(member: Any) -> None:
+def send_chunk(member: MemberState) -> None:
     """A piece was read: send it, when there is room."""
     state = member.state[0]
     peer = int(state["reader_peer"])
@@ -88,13 +87,13 @@ def send_chunk(member: Any) -> None:
 
 
 @kernel
-def chunk_failed(member: Any) -> None:
+def chunk_failed(member: MemberState) -> None:
     """The snapshot cannot be read: it is not sent."""
     end_sending(member, int(member.state[0]["reader_peer"]), 0)
 
 
 @kernel
-def tick_sending(member: Any) -> None:
+def tick_sending(member: MemberState) -> None:
     """A tick: give up on members that do not ask any more."""
     state = member.state[0]
     for peer in range(int(state["members"])):

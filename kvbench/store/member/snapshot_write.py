@@ -1,7 +1,5 @@
 """Writing a snapshot of this member's state, piece by piece beside the live state; what it allows to be forgotten."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.keyspace import snapshot
 from kvbench.store.log import durability
@@ -9,14 +7,24 @@ from kvbench.store.log import snapshot as log_snapshot
 from kvbench.store.log.snapshot import FRAME_BYTES
 from kvbench.store.member.disk_commands import add_bytes, issue
 from kvbench.store.member.log_writes import DELETED, DELETES_MAX
-from kvbench.store.member.member_records import REMOVED, RENAMED, Buffer, DiskKind, File, OwnStage, Purpose, Queue
+from kvbench.store.member.member_records import (
+    REMOVED,
+    RENAMED,
+    DiskBuffer,
+    DiskKind,
+    File,
+    NodeState,
+    OwnStage,
+    Purpose,
+    Queue,
+)
 from kvbench.store.member.snapshot_send import is_sending
-from kvbench.store.member.state import BY_SIZE, OFF, PIECE_MARGIN_BYTES
+from kvbench.store.member.state import BY_SIZE, OFF, PIECE_MARGIN_BYTES, MemberState
 from kvbench.store.raft import core
 
 WRITE, RENAME, DELETE = int(DiskKind.WRITE), int(DiskKind.RENAME), int(DiskKind.DELETE)
 OWN_FILE, SNAPSHOT_FILE, SEGMENT_FILE = int(File.OWN_SNAPSHOT), int(File.SNAPSHOT), int(File.SEGMENT)
-PIECES, OWN = int(Buffer.PIECES), int(Purpose.OWN)
+PIECES, OWN = int(DiskBuffer.PIECES), int(Purpose.OWN)
 SNAPSHOT_QUEUE, FILES_QUEUE = int(Queue.SNAPSHOT), int(Queue.FILES)
 IDLE, DUMPING, ENDING, RENAMING, FAILED = (int(stage) for stage in OwnStage)
 SYNC_EVERY_BYTES = 4 << 20
@@ -27,7 +35,7 @@ SECOND_NS = 1_000_000_000
 
 
 @kernel
-def is_due(member: Any, now: int) -> bool:
+def is_due(member: MemberState, now: int) -> bool:
     """Whether a snapshot should be taken now. Not while one is being sent: its file would go."""
     state = member.state[0]
     applied, every = int(state["applied"]), int(state["snapshot_every"])
@@ -44,7 +52,7 @@ def is_due(member: Any, now: int) -> bool:
 
 
 @kernel
-def in_turn(state: Any, grown: int) -> int:
+def in_turn(state: NodeState, grown: int) -> int:
     """By how much the log must have grown since the last snapshot: ``grown``, or less before a member's first one.
 
     So members take turns, and while one of them writes the others are a majority with idle disks.
@@ -55,13 +63,13 @@ def in_turn(state: Any, grown: int) -> int:
 
 
 @kernel
-def has_many_terms(member: Any) -> bool:
+def has_many_terms(member: MemberState) -> bool:
     """Whether half of the places for changes of term are taken: a start would have to find room for all of them."""
     return int(member.raft.state[0]["run_count"]) > len(member.raft.runs) // 2
 
 
 @kernel
-def has_long_log(member: Any) -> bool:
+def has_long_log(member: MemberState) -> bool:
     """Whether half of the places for landmarks or for segments are taken: without any, no entry could be appended."""
     log = member.log.state[0]
     landmarks = int(log["landmark_end"]) - int(log["landmark_first"])
@@ -70,7 +78,7 @@ def has_long_log(member: Any) -> bool:
 
 
 @kernel
-def begin_own(member: Any) -> None:
+def begin_own(member: MemberState) -> None:
     """Begin a snapshot of the state as it is now."""
     state = member.state[0]
     index = int(state["applied"])
@@ -91,7 +99,7 @@ def begin_own(member: Any) -> None:
 
 
 @kernel
-def dump_piece(member: Any, now: int) -> None:
+def dump_piece(member: MemberState, now: int) -> None:
     """Write the next piece, in the half of ``pieces`` that is free, and say when the one after it may follow."""
     state = member.state[0]
     half = 1 if int(state["own_out"]) & 1 != 0 else 0
@@ -119,7 +127,7 @@ def dump_piece(member: Any, now: int) -> None:
 
 
 @kernel
-def give_up_own(member: Any) -> None:
+def give_up_own(member: MemberState) -> None:
     """The snapshot that is being written will not be finished."""
     state = member.state[0]
     if state["own_stage"] == DUMPING:
@@ -131,7 +139,7 @@ def give_up_own(member: Any) -> None:
 
 
 @kernel
-def end_failed(member: Any) -> None:
+def end_failed(member: MemberState) -> None:
     """Remove the remains of a snapshot that was given up, once nothing of it is being written."""
     state = member.state[0]
     if state["own_stage"] == FAILED and state["own_out"] == 0:
@@ -140,7 +148,7 @@ def end_failed(member: Any) -> None:
 
 
 @kernel
-def adopt(member: Any, index: int, term: int, size: int, revision: int, log_at: int) -> None:
+def adopt(member: MemberState, index: int, term: int, size: int, revision: int, log_at: int) -> None:
     """A snapshot is durable under its name: it is kept if it is the newest, and the other one goes.
 
     It need not be: the leader's may have come while this member's own got its name.
@@ -159,7 +167,7 @@ def adopt(member: Any, index: int, term: int, size: int, revision: int, log_at: 
 
 
 @kernel
-def own_written(member: Any, now: int, a: int, result: int) -> None:
+def own_written(member: MemberState, now: int, a: int, result: int) -> None:
     """A piece is written, or the whole renamed, or an old file removed."""
     state = member.state[0]
     if a == REMOVED:
@@ -188,7 +196,7 @@ def own_written(member: Any, now: int, a: int, result: int) -> None:
 
 
 @kernel
-def write_own(member: Any, now: int) -> None:
+def write_own(member: MemberState, now: int) -> None:
     """Begin a snapshot when one is due, and write the next piece when it is time for it.
 
     A piece never makes the loop hurry: the next one waits for a tick, or for whatever comes first.
@@ -201,7 +209,7 @@ def write_own(member: Any, now: int) -> None:
 
 
 @kernel
-def drop_log(member: Any) -> None:
+def drop_log(member: MemberState) -> None:
     """Remove segments that the snapshot makes unnecessary, but for some of the log that others may still need.
 
     A snapshot that came from the leader may be ahead of what is applied, which is still read from the log.

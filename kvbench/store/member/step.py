@@ -6,9 +6,9 @@ until it returns 0, and after each call takes what there is to do: disk commands
 """
 
 from enum import IntEnum
-from typing import Any
 
 from kvbench.jit import entry, kernel
+from kvbench.jit.records import Buffer
 from kvbench.store.keyspace import alarms
 from kvbench.store.keyspace.changes import is_short
 from kvbench.store.keyspace.compaction import compact_some
@@ -29,6 +29,7 @@ from kvbench.store.member.snapshot_load import load_some
 from kvbench.store.member.snapshot_receive import install, tick_receiving, verify_some
 from kvbench.store.member.snapshot_send import give_up_sending, send_chunk, tick_sending
 from kvbench.store.member.snapshot_write import drop_log, write_own
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer as frames
@@ -40,7 +41,7 @@ COMPACT_RECORDS = 256
 
 
 @kernel
-def offer(member: Any, now: int, handle: int, method: int, buf: Any, at: int, end: int) -> int:
+def offer(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
     """A client's request, a message of a method of ``wire.etcd_methods``.
 
     Returns 0: taken, a REPLY with this handle will come, perhaps at once; 1: not now, nothing was taken; or a
@@ -58,7 +59,7 @@ def offer(member: Any, now: int, handle: int, method: int, buf: Any, at: int, en
 
 
 @kernel
-def deliver(member: Any, now: int, sender: int, buf: Any, at: int, end: int) -> int:
+def deliver(member: MemberState, now: int, sender: int, buf: Buffer, at: int, end: int) -> int:
     """A whole frame, not a HELLO, from a member. Returns 0, or a PeerError: break that connection."""
     if member.state[0]["failed"] != 0:
         return 0
@@ -68,14 +69,14 @@ def deliver(member: Any, now: int, sender: int, buf: Any, at: int, end: int) -> 
 
 
 @kernel
-def greet(member: Any, buf: Any, at: int, end: int) -> int:
+def greet(member: MemberState, buf: Buffer, at: int, end: int) -> int:
     """The position of the member whose HELLO this is, or a PeerError."""
     state = member.state[0]
     return frames.read_hello(buf, at, end, int(state["member"]), int(state["cluster_id"]), int(state["members"]))
 
 
 @kernel
-def disconnected(member: Any, now: int, peer: int) -> None:
+def disconnected(member: MemberState, now: int, peer: int) -> None:
     """What was on its way to a member is lost, and whether requests came through will be seen when they are applied."""
     link = member.links[peer]
     link["connected"] = 0
@@ -89,7 +90,7 @@ def disconnected(member: Any, now: int, peer: int) -> None:
 
 
 @kernel
-def connected(member: Any, now: int, peer: int) -> None:
+def connected(member: MemberState, now: int, peer: int) -> None:
     """Frames for a member can leave from now on; its outbox is empty."""
     if member.links[peer]["connected"] != 0:
         disconnected(member, now, peer)
@@ -98,14 +99,14 @@ def connected(member: Any, now: int, peer: int) -> None:
 
 
 @kernel
-def written(member: Any, now: int, sequence: int, result: int) -> None:
+def written(member: MemberState, now: int, sequence: int, result: int) -> None:
     """A DISK_COMMAND is done: ``result`` is the number of bytes read (READ) or 0, or -errno."""
     if member.state[0]["failed"] == 0:
         complete(member, now, sequence, result)
 
 
 @kernel
-def command(member: Any, now: int, kind: int, a: int, handle: int) -> int:
+def command(member: MemberState, now: int, kind: int, a: int, handle: int) -> int:
     """Take a command from Python: a CommandKind with its argument.
 
     Returns 0: a REPLY will come; 1: not now; or a StoreError.
@@ -116,7 +117,7 @@ def command(member: Any, now: int, kind: int, a: int, handle: int) -> int:
 
 
 @kernel
-def keep_alarm(member: Any, now: int) -> None:
+def keep_alarm(member: MemberState, now: int) -> None:
     """A full disk is an alarm, and so is little room in memory, while there is still some for what was proposed.
 
     When there is room again, the alarm that this member raised for it is taken back.
@@ -145,7 +146,7 @@ def keep_alarm(member: Any, now: int) -> None:
 
 
 @kernel
-def tick(member: Any, now: int) -> None:
+def tick(member: MemberState, now: int) -> None:
     """``tick_ns`` have passed."""
     if member.state[0]["failed"] != 0:
         return
@@ -161,7 +162,7 @@ def tick(member: Any, now: int) -> None:
 
 
 @kernel
-def advance(member: Any, now: int) -> int:
+def advance(member: MemberState, now: int) -> int:
     """Do what has become possible, a bounded part of it. Returns 1: there is more; 0: nothing until something comes."""
     state = member.state[0]
     if state["failed"] != 0:
@@ -185,7 +186,7 @@ def advance(member: Any, now: int) -> int:
 
 
 @kernel
-def replies_taken(member: Any) -> None:
+def replies_taken(member: MemberState) -> None:
     """The runner has taken all replies and their bytes."""
     member.state[0]["replies"] = 0
     member.state[0]["reply_end"] = 0
@@ -219,7 +220,7 @@ OFFER, DELIVER, WRITTEN, TICK, ADVANCE, CONNECTED, DISCONNECTED, REPLIES_TAKEN, 
 
 
 @entry
-def call(member: Any, now: int, what: int, a: int, b: int, buf: Any, at: int, end: int) -> int:
+def call(member: MemberState, now: int, what: int, a: int, b: int, buf: Buffer, at: int, end: int) -> int:
     """All of the above behind one function, which is compiled once for all that call it: see ``compiled_step``."""
     code = 0
     if what == OFFER:
@@ -246,7 +247,7 @@ def call(member: Any, now: int, what: int, a: int, b: int, buf: Any, at: int, en
 
 
 @kernel
-def observe(member: Any, now: int) -> None:
+def observe(member: MemberState, now: int) -> None:
     """Look at ``raft`` after it has taken something in."""
     state = member.state[0]
     raft = member.raft.state[0]
@@ -270,7 +271,7 @@ def observe(member: Any, now: int) -> None:
 
 
 @kernel
-def keep_snapshots(member: Any, now: int) -> int:
+def keep_snapshots(member: MemberState, now: int) -> int:
     """Write, send, check, load; forget what is not needed any more. Returns 1 when there is more to do at once."""
     state = member.state[0]
     more = load_some(member, now)
@@ -286,7 +287,7 @@ def keep_snapshots(member: Any, now: int) -> int:
 
 
 @kernel
-def tick_snapshots(member: Any, now: int) -> None:
+def tick_snapshots(member: MemberState, now: int) -> None:
     """A tick: time-outs of transfers."""
     tick_receiving(member)
     tick_sending(member)

@@ -1,15 +1,23 @@
 """Leader side of Raft: handles answers to APPEND, SNAPSHOT and HEARTBEAT messages."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.raft.progress import note_match, probe
-from kvbench.store.raft.raft_records import DONE, IGNORED, LEADER, NONE, PROBING, REPLICATING, SNAPSHOTTING
+from kvbench.store.raft.raft_records import (
+    DONE,
+    IGNORED,
+    LEADER,
+    NONE,
+    PROBING,
+    REPLICATING,
+    SNAPSHOTTING,
+    Message,
+    Raft,
+)
 from kvbench.store.raft.terms import agreement
 
 
 @kernel
-def retreat(raft: Any, hint_index: int, hint_term: int) -> int:
+def retreat(raft: Raft, hint_index: int, hint_term: int) -> int:
     """The highest index at which this leader's log may agree with that of a peer which has ``hint_term`` there.
 
     Below the base it is one that has to be met by a snapshot.
@@ -23,7 +31,7 @@ def retreat(raft: Any, hint_index: int, hint_term: int) -> int:
 
 
 @kernel
-def on_rejected(raft: Any, message: Any) -> int:
+def on_rejected(raft: Raft, message: Message) -> int:
     """An APPEND behind ``index`` found another log: go back to where the two may agree. Late rejections are ignored."""
     place = int(message["sender"])
     peer = raft.peers[place]
@@ -41,7 +49,7 @@ def on_rejected(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_append_answer(raft: Any, message: Any) -> int:
+def on_append_answer(raft: Raft, message: Message) -> int:
     """APPEND_ANSWER: the peer has durably all up to ``index``, or rejects what was sent to come behind it."""
     if raft.state[0]["role"] != LEADER:
         return IGNORED
@@ -51,7 +59,7 @@ def on_append_answer(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_snapshot_answer(raft: Any, message: Any) -> int:
+def on_snapshot_answer(raft: Raft, message: Message) -> int:
     """SNAPSHOT_ANSWER: a snapshot is installed, or did not arrive."""
     place = int(message["sender"])
     peer = raft.peers[place]
@@ -66,7 +74,7 @@ def on_snapshot_answer(raft: Any, message: Any) -> int:
 
 
 @kernel
-def confirm_round(raft: Any) -> None:
+def confirm_round(raft: Raft) -> None:
     """The latest round of heartbeats is confirmed once a majority, this leader included, has answered it."""
     state = raft.state[0]
     answered = 1
@@ -78,7 +86,7 @@ def confirm_round(raft: Any) -> None:
 
 
 @kernel
-def on_heartbeat_answer(raft: Any, message: Any) -> int:
+def on_heartbeat_answer(raft: Raft, message: Message) -> int:
     """HEARTBEAT_ANSWER: the peer lives and follows. If it lacks entries, those sent before may be lost: ask again."""
     state = raft.state[0]
     place = int(message["sender"])
@@ -100,7 +108,7 @@ def on_heartbeat_answer(raft: Any, message: Any) -> int:
 
 
 @kernel
-def note_boot(raft: Any, place: int, boot: int) -> int:
+def note_boot(raft: Raft, place: int, boot: int) -> int:
     """A message of a member's start number ``boot``. Returns IGNORED when it is from an earlier life, else DONE.
 
     A member that started anew may have lost what it had acknowledged, if its disk lied: a leader asks it again.
@@ -118,7 +126,7 @@ def note_boot(raft: Any, place: int, boot: int) -> int:
 
 
 @kernel
-def report_snapshot(raft: Any, place: int, ok: int) -> None:
+def report_snapshot(raft: Raft, place: int, ok: int) -> None:
     """The snapshot announced to a peer is all sent (ok 1), or could not be (0): then it is tried again.
 
     Sent, the peer's answer is awaited: it says with each heartbeat's answer whether it is still busy with it.
@@ -132,7 +140,7 @@ def report_snapshot(raft: Any, place: int, ok: int) -> None:
 
 
 @kernel
-def unreachable(raft: Any, place: int) -> None:
+def unreachable(raft: Raft, place: int) -> None:
     """Messages to a peer are lost: what is in flight is sent again when it answers a heartbeat."""
     peer = raft.peers[place]
     if raft.state[0]["role"] == LEADER and peer["progress"] == REPLICATING:
@@ -141,7 +149,7 @@ def unreachable(raft: Any, place: int) -> None:
 
 
 @kernel
-def best_transferee(raft: Any) -> int:
+def best_transferee(raft: Raft) -> int:
     """The peer that is best prepared to lead: heard of lately, and with the longest log; NONE when there is none."""
     state = raft.state[0]
     best = NONE

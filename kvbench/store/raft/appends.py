@@ -1,7 +1,5 @@
 """A follower's part: entries, commit index and snapshots from the leader (paper, sections 5.3 and 7)."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import acknowledge_to_leader, emit
 from kvbench.store.raft.raft_records import (
@@ -17,13 +15,15 @@ from kvbench.store.raft.raft_records import (
     SNAPSHOT_ANSWER,
     SNAPSHOT_WANTED,
     TWO_LEADERS,
+    Message,
+    Raft,
 )
 from kvbench.store.raft.roles import follow
 from kvbench.store.raft.terms import agreement, append_run, begin_at, run_end, run_of, term_of, truncate
 
 
 @kernel
-def heed(raft: Any, sender: int) -> int:
+def heed(raft: Raft, sender: int) -> int:
     """A message of the present term's leader: it lives. Returns 0, or TWO_LEADERS."""
     state = raft.state[0]
     if state["role"] == FOLLOWER and state["leader"] == sender:
@@ -37,14 +37,14 @@ def heed(raft: Any, sender: int) -> int:
 
 
 @kernel
-def learn_commit(raft: Any, index: int) -> None:
+def learn_commit(raft: Raft, index: int) -> None:
     """Entries up to ``index`` are committed, and this log agrees with the leader's so far."""
     state = raft.state[0]
     state["commit"] = max(int(state["commit"]), min(index, int(state["last_index"])))
 
 
 @kernel
-def first_new(raft: Any, message: Any, index: int) -> int:
+def first_new(raft: Raft, message: Message, index: int) -> int:
     """The first entry from ``index`` to the message's last that this log lacks or has with another term; last + 1."""
     last = int(message["last"])
     count = int(message["run_count"])
@@ -63,7 +63,7 @@ def first_new(raft: Any, message: Any, index: int) -> int:
 
 
 @kernel
-def take(raft: Any, message: Any, index: int) -> int:
+def take(raft: Raft, message: Message, index: int) -> int:
     """Let this log go on with the message's entries from ``index`` to its last; says so in ``accept_from`` and so on.
 
     Returns the log's new end: the last entry, or an earlier one when there is no place for another term.
@@ -85,7 +85,7 @@ def take(raft: Any, message: Any, index: int) -> int:
 
 
 @kernel
-def reject(raft: Any, message: Any) -> int:
+def reject(raft: Raft, message: Message) -> int:
     """The logs differ before the message's first entry: say where they may agree, skipping whole terms."""
     state = raft.state[0]
     index = int(message["index"])
@@ -99,7 +99,7 @@ def reject(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_append(raft: Any, message: Any) -> int:
+def on_append(raft: Raft, message: Message) -> int:
     """APPEND: entries first .. last behind ``index``, and the commit index. Entries that are here stay untouched.
 
     Returns ENTRIES with ``accept_from``, ``accept_to`` and ``truncated`` set when there is something to be stored;
@@ -128,7 +128,7 @@ def on_append(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_heartbeat(raft: Any, message: Any) -> int:
+def on_heartbeat(raft: Raft, message: Message) -> int:
     """HEARTBEAT: the leader lives; ``commit`` is at most what this member has acknowledged.
 
     Only as far as this log is certainly the leader's does it count: what was acknowledged may have been lost since.
@@ -148,7 +148,7 @@ def on_heartbeat(raft: Any, message: Any) -> int:
 
 
 @kernel
-def contains(raft: Any, index: int, term: int) -> bool:
+def contains(raft: Raft, index: int, term: int) -> bool:
     """Whether a snapshot up to ``index`` brings nothing new: its last entry is here. If so it is committed."""
     state = raft.state[0]
     if index > state["commit"]:
@@ -160,7 +160,7 @@ def contains(raft: Any, index: int, term: int) -> bool:
 
 
 @kernel
-def on_snapshot(raft: Any, message: Any) -> int:
+def on_snapshot(raft: Raft, message: Message) -> int:
     """SNAPSHOT: the leader has compacted what this member needs, and is about to send a state as of ``index``.
 
     Returns SNAPSHOT_WANTED, or DONE after telling the leader that it is not needed.
@@ -177,7 +177,7 @@ def on_snapshot(raft: Any, message: Any) -> int:
 
 
 @kernel
-def install(raft: Any, index: int, term: int) -> int:
+def install(raft: Raft, index: int, term: int) -> int:
     """A complete, verified and durable snapshot of the state at (index, term) is here: let the log begin behind it.
 
     Returns 1: the member drops its log, which then begins behind ``index``, and loads the state, which is applied up to
@@ -198,7 +198,7 @@ def install(raft: Any, index: int, term: int) -> int:
 
 
 @kernel
-def refuse_snapshot(raft: Any) -> None:
+def refuse_snapshot(raft: Raft) -> None:
     """The snapshot that was wanted did not arrive whole: the leader may try again."""
     state = raft.state[0]
     state["receiving"] = 0

@@ -27,8 +27,6 @@ What it must guarantee, because safety rests on it:
 Messages may be lost, delayed, repeated and reordered.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.raft.answers import (
     best_transferee,
@@ -69,6 +67,8 @@ from kvbench.store.raft.raft_records import (
     TRANSFERRING,
     VOTE,
     VOTE_ANSWER,
+    Message,
+    Raft,
 )
 from kvbench.store.raft.reading import on_read_index, on_read_index_answer, read
 from kvbench.store.raft.roles import ask_for_votes, campaign, follow, stand
@@ -103,7 +103,7 @@ GONE_TICKS = 2
 
 
 @kernel
-def has_sound_runs(message: Any) -> bool:
+def has_sound_runs(message: Message) -> bool:
     """Whether an APPEND's runs cover exactly its entries, with terms that rise."""
     first, last, count = int(message["first"]), int(message["last"]), int(message["run_count"])
     if first != message["index"] + 1 or last < first - 1 or count < 0 or count > RUNS_IN_MESSAGE:
@@ -120,7 +120,7 @@ def has_sound_runs(message: Any) -> bool:
 
 
 @kernel
-def is_sound(raft: Any, message: Any) -> bool:
+def is_sound(raft: Raft, message: Message) -> bool:
     """Whether a message could come from a member and is for this one."""
     state = raft.state[0]
     sender = int(message["sender"])
@@ -134,7 +134,7 @@ def is_sound(raft: Any, message: Any) -> bool:
 
 
 @kernel
-def meet_newer_term(raft: Any, message: Any) -> int:
+def meet_newer_term(raft: Raft, message: Message) -> int:
     """A message of a later term: follow it there, or not. Returns DONE to have the message handled, or IGNORED.
 
     While a leader lives, whoever could not hear it is not helped to depose it (thesis, section 4.2.3). One that asks
@@ -154,7 +154,7 @@ def meet_newer_term(raft: Any, message: Any) -> int:
 
 
 @kernel
-def meet_older_term(raft: Any, message: Any) -> int:
+def meet_older_term(raft: Raft, message: Message) -> int:
     """A message of an earlier term. A leader is told the present one, so that a member that is ahead comes back in."""
     kind = message["kind"]
     sender = int(message["sender"])
@@ -166,7 +166,7 @@ def meet_older_term(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_timeout_now(raft: Any, message: Any) -> int:
+def on_timeout_now(raft: Raft, message: Message) -> int:
     """TIMEOUT_NOW: the leader hands over: stand for election without asking whether one would be voted for."""
     state = raft.state[0]
     if state["role"] != FOLLOWER or message["sender"] != state["leader"] or state["last_index"] < state["behind_until"]:
@@ -176,7 +176,7 @@ def on_timeout_now(raft: Any, message: Any) -> int:
 
 
 @kernel
-def dispatch(raft: Any, message: Any) -> int:
+def dispatch(raft: Raft, message: Message) -> int:
     """Have a message handled. The common kinds first."""
     kind = message["kind"]
     if kind == APPEND:
@@ -207,7 +207,7 @@ def dispatch(raft: Any, message: Any) -> int:
 
 
 @kernel
-def step(raft: Any, message: Any) -> int:
+def step(raft: Raft, message: Message) -> int:
     """Take in a message (a MESSAGE record). Returns a Stepped.
 
     Negative: BAD_MESSAGE: nothing was changed by it. DIVERGED, TWO_LEADERS: Raft's promises are broken, which no loss
@@ -231,7 +231,7 @@ def step(raft: Any, message: Any) -> int:
 
 
 @kernel
-def check_quorum(raft: Any) -> None:
+def check_quorum(raft: Raft) -> None:
     """A leader that has not heard of a majority for an election time-out steps down (thesis, section 6.2)."""
     state = raft.state[0]
     active = 1
@@ -244,7 +244,7 @@ def check_quorum(raft: Any) -> None:
 
 
 @kernel
-def tick_leader(raft: Any) -> None:
+def tick_leader(raft: Raft) -> None:
     """A tick of a leader's clocks: heartbeat, check of the quorum, end of a transfer that does not come about."""
     state = raft.state[0]
     state["heartbeat_elapsed"] += 1
@@ -262,7 +262,7 @@ def tick_leader(raft: Any) -> None:
 
 
 @kernel
-def tick(raft: Any) -> None:
+def tick(raft: Raft) -> None:
     """A tick has passed. A candidate asks again those that have not answered: their messages may be lost."""
     state = raft.state[0]
     if state["role"] == LEADER:
@@ -281,7 +281,7 @@ def tick(raft: Any) -> None:
 
 
 @kernel
-def hung_up(raft: Any, place: int) -> None:
+def hung_up(raft: Raft, place: int) -> None:
     """A member closed the connection, as the system does for a process that has ended.
 
     If it is the leader, its followers need not wait for the election time-out: the first one behind it asks at once
@@ -296,7 +296,7 @@ def hung_up(raft: Any, place: int) -> None:
 
 
 @kernel
-def append_own(raft: Any, size: int) -> int:
+def append_own(raft: Raft, size: int) -> int:
     """A leader's new entry of ``size`` bytes. Returns its index, or TOO_MANY_TERMS."""
     state = raft.state[0]
     index = int(state["last_index"]) + 1
@@ -308,7 +308,7 @@ def append_own(raft: Any, size: int) -> int:
 
 
 @kernel
-def noop(raft: Any, size: int) -> int:
+def noop(raft: Raft, size: int) -> int:
     """The first entry of a new leader's term, without which it could commit nothing (paper, section 8).
 
     To be called as soon as ``wants_noop`` is 1. Returns the entry's index, NOT_LEADER, or TOO_MANY_TERMS.
@@ -323,7 +323,7 @@ def noop(raft: Any, size: int) -> int:
 
 
 @kernel
-def propose(raft: Any, size: int) -> int:
+def propose(raft: Raft, size: int) -> int:
     """A new entry whose payload has ``size`` bytes. Returns its index; its term is ``state["term"]``.
 
     NOT_LEADER, TRANSFERRING, TOO_MANY_TERMS; TOO_MUCH_UNCOMMITTED: the tail would grow beyond
@@ -342,7 +342,7 @@ def propose(raft: Any, size: int) -> int:
 
 
 @kernel
-def note_durable(raft: Any, index: int) -> None:
+def note_durable(raft: Raft, index: int) -> None:
     """What is in the log up to ``index`` would be found again. A leader counts itself, a follower tells the leader."""
     state = raft.state[0]
     if index <= state["durable_index"]:
@@ -355,7 +355,7 @@ def note_durable(raft: Any, index: int) -> None:
 
 
 @kernel
-def persisted(raft: Any, index: int, term: int) -> None:
+def persisted(raft: Raft, index: int, term: int) -> None:
     """The own log is durable up to ``index``, whose entry has ``term`` (see above). A late report is ignored.
 
     A leader counts itself only now: its disk and its peers work at the same time (thesis, section 10.2.1).
@@ -365,13 +365,13 @@ def persisted(raft: Any, index: int, term: int) -> None:
 
 
 @kernel
-def entry_bytes(raft: Any, index: int, size: int) -> None:
+def entry_bytes(raft: Raft, index: int, size: int) -> None:
     """The size of the payload of an entry that came in an APPEND; in order, once it is stored."""
     set_size(raft, index, size)
 
 
 @kernel
-def applied(raft: Any, index: int) -> int:
+def applied(raft: Raft, index: int) -> int:
     """Entries up to ``index`` are applied. Returns DONE, or BAD_INDEX beyond the commit index."""
     state = raft.state[0]
     if index > state["commit"]:
@@ -381,7 +381,7 @@ def applied(raft: Any, index: int) -> int:
 
 
 @kernel
-def compacted(raft: Any, index: int) -> int:
+def compacted(raft: Raft, index: int) -> int:
     """Entries up to ``index`` are gone from the log (see above). Returns DONE, or BAD_INDEX when not applied.
 
     They are durable by the snapshot, even if their records are not yet.
@@ -396,7 +396,7 @@ def compacted(raft: Any, index: int) -> int:
 
 
 @kernel
-def transfer(raft: Any, to: int) -> int:
+def transfer(raft: Raft, to: int) -> int:
     """Hand leadership to a member as soon as it has all entries. Returns DONE, NOT_LEADER or NO_SUCH_MEMBER.
 
     Under way while ``transferee`` is that member: no proposals then. Given up after an election time-out.

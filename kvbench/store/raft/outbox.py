@@ -1,19 +1,17 @@
 """Messages to be sent."""
 
-from typing import Any
-
 from kvbench.jit import kernel
-from kvbench.store.raft.raft_records import NONE, PRE_VOTE, PRE_VOTE_ANSWER
+from kvbench.store.raft.raft_records import NONE, PRE_VOTE, PRE_VOTE_ANSWER, Raft
 
 
 @kernel
-def has_room(raft: Any) -> bool:
+def has_room(raft: Raft) -> bool:
     """Whether another message can be kept."""
     return int(raft.state[0]["messages"]) < len(raft.outbox) - 1
 
 
 @kernel
-def emit(raft: Any, kind: int, to: int) -> int:
+def emit(raft: Raft, kind: int, to: int) -> int:
     """Begin a message from this member: returns its place in ``outbox``, all fields set that every kind has.
 
     Without room it is the spare place: the message counts as lost, which every receiver must bear anyway.
@@ -46,7 +44,7 @@ def emit(raft: Any, kind: int, to: int) -> int:
 
 
 @kernel
-def acknowledge_to_leader(raft: Any, kind: int) -> None:
+def acknowledge_to_leader(raft: Raft, kind: int) -> None:
     """Tell the leader, if there is one, up to where this log is both the leader's and durable."""
     state = raft.state[0]
     if state["leader"] == NONE or state["leader"] == state["member"]:

@@ -1,9 +1,16 @@
 """Tracks how much of the leader's log each member has durably, and advances the commit index."""
 
-from typing import Any
-
 from kvbench.jit import kernel
-from kvbench.store.raft.raft_records import BAD_MESSAGE, DONE, INFLIGHT_MAX, PROBING, REPLICATING, SNAPSHOTTING
+from kvbench.store.raft.raft_records import (
+    BAD_MESSAGE,
+    DONE,
+    INFLIGHT_MAX,
+    PROBING,
+    REPLICATING,
+    SNAPSHOTTING,
+    Peer,
+    Raft,
+)
 from kvbench.store.raft.terms import size_between, term_of
 
 BLIND_MESSAGES = 16
@@ -11,7 +18,7 @@ BLIND_MESSAGES = 16
 
 
 @kernel
-def enter(peer: Any, progress: int, next_index: int) -> None:
+def enter(peer: Peer, progress: int, next_index: int) -> None:
     """Begin to send to a peer in another way, from ``next_index`` on. What is in flight is forgotten."""
     peer["progress"] = progress
     peer["next"] = next_index
@@ -24,13 +31,13 @@ def enter(peer: Any, progress: int, next_index: int) -> None:
 
 
 @kernel
-def probe(raft: Any, place: int, next_index: int) -> None:
+def probe(raft: Raft, place: int, next_index: int) -> None:
     """Find out where the logs agree, beginning before ``next_index``."""
     enter(raft.peers[place], PROBING, max(next_index, int(raft.peers[place]["match"]) + 1))
 
 
 @kernel
-def add_inflight(peer: Any, last: int) -> None:
+def add_inflight(peer: Peer, last: int) -> None:
     """An APPEND up to ``last`` is on its way (there is room: the caller has asked ``window_is_open``)."""
     place = (int(peer["inflight_first"]) + int(peer["inflight_count"])) % INFLIGHT_MAX
     peer["inflight"][place] = last
@@ -38,7 +45,7 @@ def add_inflight(peer: Any, last: int) -> None:
 
 
 @kernel
-def free_inflight(peer: Any, index: int) -> None:
+def free_inflight(peer: Peer, index: int) -> None:
     """The peer has answered for all up to ``index``."""
     while peer["inflight_count"] > 0 and peer["inflight"][int(peer["inflight_first"])] <= index:
         peer["inflight_first"] = (int(peer["inflight_first"]) + 1) % INFLIGHT_MAX
@@ -46,7 +53,7 @@ def free_inflight(peer: Any, index: int) -> None:
 
 
 @kernel
-def window_is_open(raft: Any, peer: Any) -> bool:
+def window_is_open(raft: Raft, peer: Peer) -> bool:
     """Whether a replicating peer may be sent more: of entries of unknown size a few messages."""
     state = raft.state[0]
     before = int(peer["next"]) - 1
@@ -60,7 +67,7 @@ def window_is_open(raft: Any, peer: Any) -> bool:
 
 
 @kernel
-def note_match(raft: Any, place: int, index: int) -> int:
+def note_match(raft: Raft, place: int, index: int) -> int:
     """A peer has durably all of this leader's entries up to ``index``. Returns DONE, or BAD_MESSAGE."""
     state = raft.state[0]
     peer = raft.peers[place]
@@ -81,7 +88,7 @@ def note_match(raft: Any, place: int, index: int) -> int:
 
 
 @kernel
-def majority_match(raft: Any) -> int:
+def majority_match(raft: Raft) -> int:
     """The highest index that a majority has durably."""
     state = raft.state[0]
     best = 0
@@ -97,7 +104,7 @@ def majority_match(raft: Any) -> int:
 
 
 @kernel
-def advance_commit(raft: Any) -> None:
+def advance_commit(raft: Raft) -> None:
     """Commit what a majority has, if its last entry is of this leader's term (paper, section 5.4.2)."""
     state = raft.state[0]
     index = majority_match(raft)

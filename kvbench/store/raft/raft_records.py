@@ -6,12 +6,12 @@ index 0 with term 0 stands before every log.
 """
 
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Annotated, NamedTuple, TypedDict
 
 import numpy as np
-import numpy.typing as npt
 
 from kvbench.jit import bundle
+from kvbench.jit.records import Int64, Numbers, Table, dtype_of
 
 MEMBERS_MAX = 5
 NONE = -1
@@ -139,147 +139,156 @@ class RaftError(IntEnum):
     TWO_LEADERS,
 ) = (int(code) for code in RaftError)
 
-TERM_RUN = np.dtype([("index", np.int64), ("term", np.int64)], align=True)
-"""A run of entries of one term: the index of its first entry, and the term. It ends where the next run begins."""
 
-MESSAGE = np.dtype(
-    [
-        ("kind", np.int64),  # Kind
-        ("sender", np.int64),
-        ("to", np.int64),
-        ("term", np.int64),  # the sender's; PRE_VOTE and its grant: the term that the sender would campaign in
-        ("boot", np.int64),  # which start of the sender this is
-        ("hard_state", np.int64),  # see ``core``: may leave when this (term, vote) is durable; 0: at once
-        ("index", np.int64),  # APPEND: the entry before the first; VOTE: last entry; SNAPSHOT, answers: see handlers
-        ("log_term", np.int64),  # the term of the entry at ``index``
-        ("commit", np.int64),
-        ("reject", np.int64),  # 1: an answer that says no
-        ("hint_index", np.int64),  # rejected APPEND: the highest index at which the logs may agree
-        ("hint_term", np.int64),  # its term in the log of the one that rejects
-        ("context", np.int64),  # HEARTBEAT: round; READ_INDEX: the asker's; APPEND: QUIET; VOTE: FORCED
-        ("first", np.int64),  # APPEND: entries first .. last come with it; none: last = first - 1
-        ("last", np.int64),
-        ("bytes", np.int64),  # APPEND: of its entries as far as the sender knows them
-        ("run_count", np.int64),
-        ("runs", TERM_RUN, (RUNS_IN_MESSAGE,)),  # the terms of first .. last; runs[0].index = first
-    ],
-    align=True,
-)
-"""One message without its entries' bytes. Fields that a kind does not use are 0."""
+class TermRun(TypedDict):
+    """A run of entries of one term: the index of its first entry, and the term. It ends where the next run begins."""
 
-READ = np.dtype(
-    [
-        ("context", np.int64),  # the asker's own number
-        ("index", np.int64),  # confirmed: the read may be answered when this is applied
-        ("asker", np.int64),  # waiting: the member that asked
-        ("boot", np.int64),  # waiting: the start in which it asked
-        ("round", np.int64),  # waiting: the round of heartbeats that confirms it
-    ],
-    align=True,
-)
+    index: Int64
+    term: Int64
 
-PEER = np.dtype(
-    [
-        ("match", np.int64),  # highest index known to be durable there and equal to the leader's log
-        ("next", np.int64),  # the next entry to send; match < next <= last_index + 1
-        ("progress", np.int64),  # Progress
-        ("active", np.int64),  # 1: heard of since the last check of the quorum
-        ("paused", np.int64),  # PROBE: 1 when an APPEND is out; SNAPSHOT: 1 when it is all sent
-        ("ping", np.int64),  # 1: send an APPEND even if there is nothing new: earlier ones may be lost
-        ("snapshot_index", np.int64),  # SNAPSHOT: the index that was announced
-        ("sent_commit", np.int64),  # the commit index that it will know from APPENDs sent
-        ("round", np.int64),  # the highest round of heartbeats that it answered
-        ("vote", np.int64),  # this campaign: 0 no answer, 1 granted, -1 refused
-        ("boot", np.int64),  # its latest start that a message came from
-        ("inflight_first", np.int64),  # ring ``inflight``: place of the oldest
-        ("inflight_count", np.int64),
-        ("inflight", np.int64, (INFLIGHT_MAX,)),  # REPLICATE: last index of each APPEND that is not answered
-    ],
-    align=True,
-)
-"""A member as the others see it. A leader's own place: match is what is durable here."""
 
-RAFT = np.dtype(
-    [
-        # Who I am; limits.
-        ("member", np.int64),
-        ("members", np.int64),
-        ("quorum", np.int64),
-        ("boot", np.int64),
-        ("election_ticks", np.int64),
-        ("heartbeat_ticks", np.int64),
-        ("window_messages", np.int64),
-        ("window_bytes", np.int64),
-        ("message_bytes_max", np.int64),
-        ("uncommitted_bytes_max", np.int64),
-        # What is durable or must become so (see ``core``).
-        ("term", np.int64),
-        ("vote", np.int64),  # NONE, or the member voted for in ``term``
-        ("hard_state", np.int64),  # counts changes of (term, vote), from 1
-        ("behind_until", np.int64),  # no vote and no campaign while last_index < behind_until
-        ("term_floor", np.int64),  # no vote in a term <= term_floor
-        # Role.
-        ("role", np.int64),
-        ("leader", np.int64),  # NONE, or the leader of ``term``
-        ("forced", np.int64),  # candidate: FORCED when a leader asked for this campaign
-        ("transferee", np.int64),  # NONE, or the member that leadership is being handed to
-        ("transfer_elapsed", np.int64),
-        ("timeout_now_sent", np.int64),
-        # Log: base_index <= applied <= commit <= last_index; durable_index <= last_index.
-        ("base_index", np.int64),  # entries up to here are compacted
-        ("base_term", np.int64),
-        ("last_index", np.int64),
-        ("durable_index", np.int64),
-        ("commit", np.int64),
-        ("applied", np.int64),
-        ("run_count", np.int64),
-        ("sized_from", np.int64),  # sizes of entries sized_from + 1 .. sized_to are known
-        ("sized_to", np.int64),
-        ("verified_index", np.int64),  # follower: the log up to here is that of the leader of ``term``
-        ("answered_index", np.int64),  # follower: the highest index acknowledged in ``term``
-        ("receiving", np.int64),  # index of the snapshot that is being received; 0: none
-        # What the last ``step`` found in an APPEND.
-        ("accept_from", np.int64),  # entries of the message to be stored: accept_from .. accept_to
-        ("accept_to", np.int64),
-        ("truncated", np.int64),  # 1: own entries from accept_from on are replaced
-        # What waits for the caller.
-        ("messages", np.int64),  # outbox[:messages]; the caller sets it to 0 when it has taken them
-        ("read_count", np.int64),  # reads[:read_count] are confirmed; likewise
-        ("wants_noop", np.int64),  # 1: a new leader needs a first entry of its term: call ``core.noop``
-        ("dropped", np.int64),  # messages that the outbox had no room for
-        # Clocks, in ticks.
-        ("timeout_ticks", np.int64),  # drawn from election_ticks .. 2 * election_ticks
-        ("election_elapsed", np.int64),
-        ("gone_ticks", np.int64),  # not 0: the leader hung up, and so many ticks from now this member campaigns
-        ("heartbeat_elapsed", np.int64),
-        ("heartbeat_due", np.int64),
-        ("rng_key", np.int64),
-        ("rng_counter", np.int64),
-        # Reads.
-        ("pending_count", np.int64),  # pending[:pending_count] wait
-        ("round_sent", np.int64),
-        ("round_confirmed", np.int64),
-        ("round_index", np.int64),  # the commit index when the latest round began
-    ],
-    align=True,
-)
+TERM_RUN = dtype_of(TermRun)
+
+
+class Message(TypedDict):
+    """One message without its entries' bytes. Fields that a kind does not use are 0."""
+
+    kind: Int64  # Kind
+    sender: Int64
+    to: Int64
+    term: Int64  # the sender's; PRE_VOTE and its grant: the term that the sender would campaign in
+    boot: Int64  # which start of the sender this is
+    hard_state: Int64  # see ``core``: may leave when this (term, vote) is durable; 0: at once
+    index: Int64  # APPEND: the entry before the first; VOTE: last entry; SNAPSHOT, answers: see handlers
+    log_term: Int64  # the term of the entry at ``index``
+    commit: Int64
+    reject: Int64  # 1: an answer that says no
+    hint_index: Int64  # rejected APPEND: the highest index at which the logs may agree
+    hint_term: Int64  # its term in the log of the one that rejects
+    context: Int64  # HEARTBEAT: round; READ_INDEX: the asker's; APPEND: QUIET; VOTE: FORCED
+    first: Int64  # APPEND: entries first .. last come with it; none: last = first - 1
+    last: Int64
+    bytes: Int64  # APPEND: of its entries as far as the sender knows them
+    run_count: Int64
+    runs: Annotated[Table[TermRun], dtype_of(TermRun), RUNS_IN_MESSAGE]  # of first .. last; runs[0].index = first
+
+
+MESSAGE = dtype_of(Message)
+
+
+class Read(TypedDict):
+    context: Int64  # the asker's own number
+    index: Int64  # confirmed: the read may be answered when this is applied
+    asker: Int64  # waiting: the member that asked
+    boot: Int64  # waiting: the start in which it asked
+    round: Int64  # waiting: the round of heartbeats that confirms it
+
+
+READ = dtype_of(Read)
+
+
+class Peer(TypedDict):
+    """A member as the others see it. A leader's own place: match is what is durable here."""
+
+    match: Int64  # highest index known to be durable there and equal to the leader's log
+    next: Int64  # the next entry to send; match < next <= last_index + 1
+    progress: Int64  # Progress
+    active: Int64  # 1: heard of since the last check of the quorum
+    paused: Int64  # PROBE: 1 when an APPEND is out; SNAPSHOT: 1 when it is all sent
+    ping: Int64  # 1: send an APPEND even if there is nothing new: earlier ones may be lost
+    snapshot_index: Int64  # SNAPSHOT: the index that was announced
+    sent_commit: Int64  # the commit index that it will know from APPENDs sent
+    round: Int64  # the highest round of heartbeats that it answered
+    vote: Int64  # this campaign: 0 no answer, 1 granted, -1 refused
+    boot: Int64  # its latest start that a message came from
+    inflight_first: Int64  # ring ``inflight``: place of the oldest
+    inflight_count: Int64
+    inflight: Annotated[Numbers, np.int64, INFLIGHT_MAX]  # REPLICATE: last index of each APPEND that is not answered
+
+
+PEER = dtype_of(Peer)
+
+
+class RaftState(TypedDict):
+    # Who I am; limits.
+    member: Int64
+    members: Int64
+    quorum: Int64
+    boot: Int64
+    election_ticks: Int64
+    heartbeat_ticks: Int64
+    window_messages: Int64
+    window_bytes: Int64
+    message_bytes_max: Int64
+    uncommitted_bytes_max: Int64
+    # What is durable or must become so (see ``core``).
+    term: Int64
+    vote: Int64  # NONE, or the member voted for in ``term``
+    hard_state: Int64  # counts changes of (term, vote), from 1
+    behind_until: Int64  # no vote and no campaign while last_index < behind_until
+    term_floor: Int64  # no vote in a term <= term_floor
+    # Role.
+    role: Int64
+    leader: Int64  # NONE, or the leader of ``term``
+    forced: Int64  # candidate: FORCED when a leader asked for this campaign
+    transferee: Int64  # NONE, or the member that leadership is being handed to
+    transfer_elapsed: Int64
+    timeout_now_sent: Int64
+    # Log: base_index <= applied <= commit <= last_index; durable_index <= last_index.
+    base_index: Int64  # entries up to here are compacted
+    base_term: Int64
+    last_index: Int64
+    durable_index: Int64
+    commit: Int64
+    applied: Int64
+    run_count: Int64
+    sized_from: Int64  # sizes of entries sized_from + 1 .. sized_to are known
+    sized_to: Int64
+    verified_index: Int64  # follower: the log up to here is that of the leader of ``term``
+    answered_index: Int64  # follower: the highest index acknowledged in ``term``
+    receiving: Int64  # index of the snapshot that is being received; 0: none
+    # What the last ``step`` found in an APPEND.
+    accept_from: Int64  # entries of the message to be stored: accept_from .. accept_to
+    accept_to: Int64
+    truncated: Int64  # 1: own entries from accept_from on are replaced
+    # What waits for the caller.
+    messages: Int64  # outbox[:messages]; the caller sets it to 0 when it has taken them
+    read_count: Int64  # reads[:read_count] are confirmed; likewise
+    wants_noop: Int64  # 1: a new leader needs a first entry of its term: call ``core.noop``
+    dropped: Int64  # messages that the outbox had no room for
+    # Clocks, in ticks.
+    timeout_ticks: Int64  # drawn from election_ticks .. 2 * election_ticks
+    election_elapsed: Int64
+    gone_ticks: Int64  # not 0: the leader hung up, and so many ticks from now this member campaigns
+    heartbeat_elapsed: Int64
+    heartbeat_due: Int64
+    rng_key: Int64
+    rng_counter: Int64
+    # Reads.
+    pending_count: Int64  # pending[:pending_count] wait
+    round_sent: Int64
+    round_confirmed: Int64
+    round_index: Int64  # the commit index when the latest round began
+
+
+RAFT = dtype_of(RaftState)
 
 
 @bundle
 class Raft(NamedTuple):
     """A member's consensus state. Made by ``setup.new_raft``."""
 
-    state: npt.NDArray[np.void]
-    """RAFT[1]"""
-    peers: npt.NDArray[np.void]
-    """PEER[MEMBERS_MAX]"""
-    outbox: npt.NDArray[np.void]
-    """MESSAGE[n + 1]: what to send; the last place takes what finds no room, and is never sent"""
-    runs: npt.NDArray[np.void]
-    """TERM_RUN[n]: the terms of entries base_index + 1 .. last_index"""
-    sizes: npt.NDArray[np.int64]
+    state: Table[RaftState]
+    """One row"""
+    peers: Table[Peer]
+    """MEMBERS_MAX rows"""
+    outbox: Table[Message]
+    """n + 1 rows: what to send; the last place takes what finds no room, and is never sent"""
+    runs: Table[TermRun]
+    """The terms of entries base_index + 1 .. last_index"""
+    sizes: Numbers
     """int64[n], n a power of two: bytes of all entries up to an index, at index modulo n"""
-    reads: npt.NDArray[np.void]
-    """READ[n]: confirmed"""
-    pending: npt.NDArray[np.void]
-    """READ[n]: waiting (leader)"""
+    reads: Table[Read]
+    """Confirmed"""
+    pending: Table[Read]
+    """Waiting (leader)"""

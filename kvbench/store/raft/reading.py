@@ -4,8 +4,6 @@ Reads that wait share a round of heartbeats: when a majority has answered it, th
 the commit index of that moment covers every write that was acknowledged before.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import emit, has_room
 from kvbench.store.raft.raft_records import (
@@ -17,12 +15,14 @@ from kvbench.store.raft.raft_records import (
     READ_INDEX,
     READ_INDEX_ANSWER,
     TOO_MANY_READS,
+    Message,
+    Raft,
 )
 from kvbench.store.raft.terms import term_of
 
 
 @kernel
-def enqueue(raft: Any, asker: int, boot: int, context: int) -> int:
+def enqueue(raft: Raft, asker: int, boot: int, context: int) -> int:
     """Let a read wait for the next round. Returns DONE, or TOO_MANY_READS."""
     state = raft.state[0]
     count = int(state["pending_count"])
@@ -38,7 +38,7 @@ def enqueue(raft: Any, asker: int, boot: int, context: int) -> int:
 
 
 @kernel
-def read(raft: Any, context: int) -> int:
+def read(raft: Raft, context: int) -> int:
     """Ask for an index to read at. Returns DONE, NO_LEADER or TOO_MANY_READS.
 
     It comes in ``reads`` with this context. A change of leader or term forgets it, and a message may be lost: then ask
@@ -56,7 +56,7 @@ def read(raft: Any, context: int) -> int:
 
 
 @kernel
-def on_read_index(raft: Any, message: Any) -> int:
+def on_read_index(raft: Raft, message: Message) -> int:
     """READ_INDEX: a follower asks for its reads."""
     if raft.state[0]["role"] != LEADER:
         return IGNORED
@@ -65,7 +65,7 @@ def on_read_index(raft: Any, message: Any) -> int:
 
 
 @kernel
-def confirm(raft: Any, context: int, index: int) -> None:
+def confirm(raft: Raft, context: int, index: int) -> None:
     """Hand a confirmed read to the caller."""
     state = raft.state[0]
     place = int(state["read_count"])
@@ -76,7 +76,7 @@ def confirm(raft: Any, context: int, index: int) -> None:
 
 
 @kernel
-def on_read_index_answer(raft: Any, message: Any) -> int:
+def on_read_index_answer(raft: Raft, message: Message) -> int:
     """READ_INDEX_ANSWER: the leader confirms what was asked with ``context`` in the start ``hint_index``.
 
     A member that started anew may count its contexts from the beginning: an answer to its earlier life would be taken
@@ -89,7 +89,7 @@ def on_read_index_answer(raft: Any, message: Any) -> int:
 
 
 @kernel
-def begin_round(raft: Any) -> None:
+def begin_round(raft: Raft) -> None:
     """Begin a round for the reads that wait, unless one is out or nothing of this term is committed yet.
 
     Before that a new leader does not know what its predecessors have committed (thesis, section 6.4, step 1).
@@ -108,7 +108,7 @@ def begin_round(raft: Any) -> None:
 
 
 @kernel
-def release(raft: Any) -> None:
+def release(raft: Raft) -> None:
     """Answer the reads of confirmed rounds, as long as there is room for it."""
     state = raft.state[0]
     count, done = int(state["pending_count"]), 0
@@ -131,7 +131,7 @@ def release(raft: Any) -> None:
 
 
 @kernel
-def serve_reads(raft: Any) -> None:
+def serve_reads(raft: Raft) -> None:
     """Release what is confirmed; when nothing confirmed is left, begin the next round; alone, that confirms it."""
     state = raft.state[0]
     release(raft)

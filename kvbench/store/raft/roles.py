@@ -1,7 +1,5 @@
 """Changes of role, term and vote (paper, section 5.2; pre-vote: thesis, section 9.6)."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt import rng
 from kvbench.store.raft.outbox import emit
@@ -16,12 +14,13 @@ from kvbench.store.raft.raft_records import (
     PRE_CANDIDATE,
     PRE_VOTE,
     VOTE,
+    Raft,
 )
 from kvbench.store.raft.terms import last_term
 
 
 @kernel
-def restart_clock(raft: Any) -> None:
+def restart_clock(raft: Raft) -> None:
     """Begin a new election time-out, drawn from election_ticks .. 2 * election_ticks."""
     state = raft.state[0]
     election, counter = int(state["election_ticks"]), int(state["rng_counter"])
@@ -32,7 +31,7 @@ def restart_clock(raft: Any) -> None:
 
 
 @kernel
-def set_hard_state(raft: Any, term: int, vote: int) -> None:
+def set_hard_state(raft: Raft, term: int, vote: int) -> None:
     """Change term and vote, which must become durable before anything that builds on them leaves."""
     state = raft.state[0]
     if term != state["term"]:
@@ -45,7 +44,7 @@ def set_hard_state(raft: Any, term: int, vote: int) -> None:
 
 
 @kernel
-def forget_duties(raft: Any) -> None:
+def forget_duties(raft: Raft) -> None:
     """Drop what only a leader has to do: reads asked, a transfer, a first entry."""
     state = raft.state[0]
     state["transferee"] = NONE
@@ -55,7 +54,7 @@ def forget_duties(raft: Any) -> None:
 
 
 @kernel
-def follow(raft: Any, term: int, leader: int) -> None:
+def follow(raft: Raft, term: int, leader: int) -> None:
     """Become a follower in ``term`` (not lower than the present one), of ``leader`` or of nobody known."""
     state = raft.state[0]
     if term != state["term"]:
@@ -67,7 +66,7 @@ def follow(raft: Any, term: int, leader: int) -> None:
 
 
 @kernel
-def ask_for_votes(raft: Any) -> None:
+def ask_for_votes(raft: Raft) -> None:
     """Ask each member that has not answered yet for its vote, or whether it would give it."""
     state = raft.state[0]
     pre = state["role"] == PRE_CANDIDATE
@@ -82,7 +81,7 @@ def ask_for_votes(raft: Any) -> None:
 
 
 @kernel
-def open_poll(raft: Any, role: int, forced: int) -> None:
+def open_poll(raft: Raft, role: int, forced: int) -> None:
     """Take a candidate's role, with no votes but one's own."""
     state = raft.state[0]
     state["role"] = role
@@ -95,7 +94,7 @@ def open_poll(raft: Any, role: int, forced: int) -> None:
 
 
 @kernel
-def stand(raft: Any, forced: int) -> None:
+def stand(raft: Raft, forced: int) -> None:
     """Become a candidate in the next term; alone, the leader at once."""
     state = raft.state[0]
     set_hard_state(raft, int(state["term"]) + 1, int(state["member"]))
@@ -107,7 +106,7 @@ def stand(raft: Any, forced: int) -> None:
 
 
 @kernel
-def campaign(raft: Any) -> int:
+def campaign(raft: Raft) -> int:
     """See whether a majority would vote for this member, and stand for election if so. Alone, it leads at once.
 
     IGNORED for a leader, and for a member whose log lacks what it has acknowledged (``behind_until``).
@@ -124,7 +123,7 @@ def campaign(raft: Any) -> int:
 
 
 @kernel
-def lead(raft: Any) -> None:
+def lead(raft: Raft) -> None:
     """Become the leader of the present term. What peers have is not known (paper, section 5.3)."""
     state = raft.state[0]
     state["role"] = LEADER

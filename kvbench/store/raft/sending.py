@@ -1,7 +1,5 @@
 """What a leader sends, all in one place and once per turn of the caller's loop, so that it goes out in batches."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import emit, has_room
 from kvbench.store.raft.progress import add_inflight, enter, window_is_open
@@ -16,6 +14,8 @@ from kvbench.store.raft.raft_records import (
     SNAPSHOT,
     SNAPSHOTTING,
     TIMEOUT_NOW,
+    Message,
+    Raft,
 )
 from kvbench.store.raft.reading import serve_reads
 from kvbench.store.raft.terms import fit, run_end, run_of, size_between, term_of
@@ -26,7 +26,7 @@ BLIND_ENTRIES = 64
 
 
 @kernel
-def batch_end(raft: Any, first: int) -> int:
+def batch_end(raft: Raft, first: int) -> int:
     """The last entry of an APPEND that begins with ``first``; first - 1 when there is no such entry."""
     state = raft.state[0]
     before, last = first - 1, int(state["last_index"])
@@ -40,7 +40,7 @@ def batch_end(raft: Any, first: int) -> int:
 
 
 @kernel
-def next_append(raft: Any, to: int) -> int:
+def next_append(raft: Raft, to: int) -> int:
     """The last entry of the APPEND that is due to a peer (its next - 1: one without entries), or NOTHING."""
     state = raft.state[0]
     peer = raft.peers[to]
@@ -55,7 +55,7 @@ def next_append(raft: Any, to: int) -> int:
 
 
 @kernel
-def write_runs(raft: Any, message: Any) -> None:
+def write_runs(raft: Raft, message: Message) -> None:
     """Give the terms of entries first .. last, fewer entries if there are more runs than a message holds."""
     first, last = int(message["first"]), int(message["last"])
     if last < first:
@@ -73,7 +73,7 @@ def write_runs(raft: Any, message: Any) -> None:
 
 
 @kernel
-def announce_snapshot(raft: Any, to: int) -> None:
+def announce_snapshot(raft: Raft, to: int) -> None:
     """A peer needs what is compacted. One that has not been heard of lately has to show first that it lives."""
     state = raft.state[0]
     peer = raft.peers[to]
@@ -89,7 +89,7 @@ def announce_snapshot(raft: Any, to: int) -> None:
 
 
 @kernel
-def send_append(raft: Any, to: int, last: int) -> None:
+def send_append(raft: Raft, to: int, last: int) -> None:
     """Send a peer its next entries up to ``last``, and note what is now on its way."""
     state = raft.state[0]
     peer = raft.peers[to]
@@ -119,7 +119,7 @@ def send_append(raft: Any, to: int, last: int) -> None:
 
 
 @kernel
-def send_heartbeats(raft: Any) -> None:
+def send_heartbeats(raft: Raft) -> None:
     """Tell all peers that the leader lives, and the round of reads that their answers confirm."""
     state = raft.state[0]
     for to in range(int(state["members"])):
@@ -131,7 +131,7 @@ def send_heartbeats(raft: Any) -> None:
 
 
 @kernel
-def hand_over(raft: Any, to: int) -> None:
+def hand_over(raft: Raft, to: int) -> None:
     """Let the transferee stand for election once it has all entries (thesis, section 3.10)."""
     state = raft.state[0]
     if state["timeout_now_sent"] == 0 and raft.peers[to]["match"] == state["last_index"]:
@@ -140,7 +140,7 @@ def hand_over(raft: Any, to: int) -> None:
 
 
 @kernel
-def send_due(raft: Any) -> int:
+def send_due(raft: Raft) -> int:
     """Put all that a leader has to send into the outbox. Returns 1 when there was no room for all of it, else 0.
 
     To be called once per turn, after everything that came in; again after the outbox was emptied, if it says so.

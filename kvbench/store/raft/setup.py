@@ -1,23 +1,23 @@
 """A member's state before its first message: fresh, then as it was found on disk."""
 
 from dataclasses import dataclass
-from typing import Any
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import new_table
 from kvbench.rt import rng
 from kvbench.store.raft.raft_records import (
     BAD_INDEX,
     INFLIGHT_MAX,
     MEMBERS_MAX,
-    MESSAGE,
     NONE,
-    PEER,
-    RAFT,
-    READ,
-    TERM_RUN,
+    Message,
+    Peer,
     Raft,
+    RaftState,
+    Read,
+    TermRun,
 )
 from kvbench.store.raft.terms import append_run, begin_at, set_size, truncate
 
@@ -68,7 +68,7 @@ def new_raft(member: int, members: int, seed: int, limits: Limits = Limits()) ->
     if not 1 <= members <= MEMBERS_MAX or not 0 <= member < members:
         raise ValueError(f"there is no member {member} of {members}; 1 to {MEMBERS_MAX} are possible")
     limits.check(members)
-    state, peers = np.zeros(1, RAFT), np.zeros(MEMBERS_MAX, PEER)
+    state, peers = new_table(RaftState, 1), new_table(Peer, MEMBERS_MAX)
     state["member"], state["members"], state["quorum"] = member, members, members // 2 + 1
     for name in ("election_ticks", "heartbeat_ticks", "window_messages", "window_bytes"):
         state[name] = getattr(limits, name)
@@ -82,17 +82,17 @@ def new_raft(member: int, members: int, seed: int, limits: Limits = Limits()) ->
     return Raft(
         state=state,
         peers=peers,
-        outbox=np.zeros(limits.outbox + 1, MESSAGE),
-        runs=np.zeros(limits.runs, TERM_RUN),
+        outbox=new_table(Message, limits.outbox + 1),
+        runs=new_table(TermRun, limits.runs),
         sizes=np.zeros(limits.sizes, np.int64),
-        reads=np.zeros(limits.reads, READ),
-        pending=np.zeros(limits.reads, READ),
+        reads=new_table(Read, limits.reads),
+        pending=new_table(Read, limits.reads),
     )
 
 
 @kernel
 def restore(
-    raft: Any, term: int, vote: int, base_index: int, base_term: int, boot: int, behind_until: int, term_floor: int
+    raft: Raft, term: int, vote: int, base_index: int, base_term: int, boot: int, behind_until: int, term_floor: int
 ) -> None:
     """Set a fresh state to what is durable: term and vote, and the snapshot that the log begins behind (or 0, 0).
 
@@ -115,7 +115,7 @@ def restore(
 
 
 @kernel
-def recovered(raft: Any, index: int, term: int, size: int) -> int:
+def recovered(raft: Raft, index: int, term: int, size: int) -> int:
     """Take in a durable entry of the log, in the file's order: one with a lower index replaces those from there on.
 
     Returns 0, BAD_INDEX when it leaves a gap or lies before the base, or TOO_MANY_TERMS: make the state with more
@@ -139,7 +139,7 @@ def recovered(raft: Any, index: int, term: int, size: int) -> int:
 
 
 @kernel
-def restore_commit(raft: Any, index: int) -> None:
+def restore_commit(raft: Raft, index: int) -> None:
     """The log up to ``index`` is durably known to be committed; what lies behind the log's end is not there yet."""
     state = raft.state[0]
     state["commit"] = max(int(state["commit"]), min(index, int(state["last_index"])))

@@ -1,13 +1,11 @@
 """What the core knows of its log: the terms of indexes, as runs of equal terms, and the sizes of entries."""
 
-from typing import Any
-
 from kvbench.jit import kernel
-from kvbench.store.raft.raft_records import COMPACTED, TOO_MANY_TERMS, UNAVAILABLE
+from kvbench.store.raft.raft_records import COMPACTED, TOO_MANY_TERMS, UNAVAILABLE, Raft
 
 
 @kernel
-def run_of(raft: Any, index: int) -> int:
+def run_of(raft: Raft, index: int) -> int:
     """The place in ``runs`` of the run that holds ``index``; -1 when it lies before all runs. Looks from the end."""
     place = int(raft.state[0]["run_count"]) - 1
     while place >= 0 and raft.runs[place]["index"] > index:
@@ -16,7 +14,7 @@ def run_of(raft: Any, index: int) -> int:
 
 
 @kernel
-def term_of(raft: Any, index: int) -> int:
+def term_of(raft: Raft, index: int) -> int:
     """The term of the entry at ``index``; COMPACTED before the base, UNAVAILABLE behind the last entry."""
     state = raft.state[0]
     if index > state["last_index"]:
@@ -29,7 +27,7 @@ def term_of(raft: Any, index: int) -> int:
 
 
 @kernel
-def last_term(raft: Any) -> int:
+def last_term(raft: Raft) -> int:
     """The term of the last entry."""
     state = raft.state[0]
     if state["run_count"] == 0:
@@ -38,7 +36,7 @@ def last_term(raft: Any) -> int:
 
 
 @kernel
-def run_end(raft: Any, place: int) -> int:
+def run_end(raft: Raft, place: int) -> int:
     """The last index of a run."""
     state = raft.state[0]
     if place + 1 < state["run_count"]:
@@ -47,7 +45,7 @@ def run_end(raft: Any, place: int) -> int:
 
 
 @kernel
-def append_run(raft: Any, last: int, term: int) -> int:
+def append_run(raft: Raft, last: int, term: int) -> int:
     """Let the log end at ``last``, with entries of ``term`` behind the present end. Returns 0, or TOO_MANY_TERMS.
 
     When there is no place for another run, the log's oldest run is let go if it is applied: peers that need it get a
@@ -69,7 +67,7 @@ def append_run(raft: Any, last: int, term: int) -> int:
 
 
 @kernel
-def truncate(raft: Any, index: int) -> None:
+def truncate(raft: Raft, index: int) -> None:
     """Let the log end before ``index`` (> base_index)."""
     state = raft.state[0]
     count = int(state["run_count"])
@@ -83,7 +81,7 @@ def truncate(raft: Any, index: int) -> None:
 
 
 @kernel
-def let_go(raft: Any, index: int) -> None:
+def let_go(raft: Raft, index: int) -> None:
     """Move the base to ``index`` (base_index < index <= last_index): terms before it are forgotten."""
     state = raft.state[0]
     count = int(state["run_count"])
@@ -101,7 +99,7 @@ def let_go(raft: Any, index: int) -> None:
 
 
 @kernel
-def begin_at(raft: Any, index: int, term: int) -> None:
+def begin_at(raft: Raft, index: int, term: int) -> None:
     """Make the log empty, to begin behind ``index``, which has ``term``."""
     state = raft.state[0]
     state["base_index"] = index
@@ -114,7 +112,7 @@ def begin_at(raft: Any, index: int, term: int) -> None:
 
 
 @kernel
-def set_size(raft: Any, index: int, size: int) -> None:
+def set_size(raft: Raft, index: int, size: int) -> None:
     """Note the bytes of one entry. Entries come in order; a gap makes all sizes before it unknown."""
     state = raft.state[0]
     mask = len(raft.sizes) - 1
@@ -127,7 +125,7 @@ def set_size(raft: Any, index: int, size: int) -> None:
 
 
 @kernel
-def size_between(raft: Any, after: int, last: int) -> int:
+def size_between(raft: Raft, after: int, last: int) -> int:
     """Bytes of entries after + 1 .. last, as far as their sizes are known."""
     state = raft.state[0]
     mask = len(raft.sizes) - 1
@@ -139,7 +137,7 @@ def size_between(raft: Any, after: int, last: int) -> int:
 
 
 @kernel
-def fit(raft: Any, after: int, last: int, limit: int) -> int:
+def fit(raft: Raft, after: int, last: int, limit: int) -> int:
     """The highest index up to ``last`` so that entries after + 1 .. it have at most ``limit`` bytes; at least one."""
     low = after + 1
     high = last
@@ -153,7 +151,7 @@ def fit(raft: Any, after: int, last: int, limit: int) -> int:
 
 
 @kernel
-def agreement(raft: Any, index: int, term: int) -> int:
+def agreement(raft: Raft, index: int, term: int) -> int:
     """The highest index up to ``index`` whose entry's term is at most ``term``; the base's at the lowest.
 
     Entries of higher terms cannot be in a log that has ``term`` at ``index``, because terms never fall along a log.

@@ -1,23 +1,31 @@
 """Requests for votes and their answers (paper, sections 5.2 and 5.4.1; pre-vote: thesis, section 9.6)."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.raft.outbox import emit
-from kvbench.store.raft.raft_records import CANDIDATE, DONE, IGNORED, NONE, PRE_CANDIDATE, PRE_VOTE_ANSWER, VOTE_ANSWER
+from kvbench.store.raft.raft_records import (
+    CANDIDATE,
+    DONE,
+    IGNORED,
+    NONE,
+    PRE_CANDIDATE,
+    PRE_VOTE_ANSWER,
+    VOTE_ANSWER,
+    Message,
+    Raft,
+)
 from kvbench.store.raft.roles import follow, lead, set_hard_state, stand
 from kvbench.store.raft.terms import last_term
 
 
 @kernel
-def is_trusted(raft: Any, message: Any) -> bool:
+def is_trusted(raft: Raft, message: Message) -> bool:
     """Whether this member may vote at all in the message's term, after what its disk may have lost."""
     state = raft.state[0]
     return bool(state["last_index"] >= state["behind_until"] and message["term"] > state["term_floor"])
 
 
 @kernel
-def is_up_to_date(raft: Any, message: Any) -> bool:
+def is_up_to_date(raft: Raft, message: Message) -> bool:
     """Whether the candidate's log is at least as up to date as this one: last term first, then length."""
     own = last_term(raft)
     if message["log_term"] != own:
@@ -26,7 +34,7 @@ def is_up_to_date(raft: Any, message: Any) -> bool:
 
 
 @kernel
-def on_vote(raft: Any, message: Any) -> int:
+def on_vote(raft: Raft, message: Message) -> int:
     """VOTE in this member's term: one vote a term, for a candidate whose log is not behind."""
     state = raft.state[0]
     sender = int(message["sender"])
@@ -41,7 +49,7 @@ def on_vote(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_pre_vote(raft: Any, message: Any) -> int:
+def on_pre_vote(raft: Raft, message: Message) -> int:
     """PRE_VOTE for the present term or a later one: would this member vote so? Nothing of it is kept."""
     state = raft.state[0]
     sender = int(message["sender"])
@@ -59,7 +67,7 @@ def on_pre_vote(raft: Any, message: Any) -> int:
 
 
 @kernel
-def count(raft: Any, message: Any) -> int:
+def count(raft: Raft, message: Message) -> int:
     """Count an answer. Returns 1 when a majority grants, -1 when a majority refuses, else 0."""
     state = raft.state[0]
     raft.peers[int(message["sender"])]["vote"] = -1 if message["reject"] else 1
@@ -75,7 +83,7 @@ def count(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_vote_answer(raft: Any, message: Any) -> int:
+def on_vote_answer(raft: Raft, message: Message) -> int:
     """VOTE_ANSWER: a majority makes a candidate the leader, or a follower again."""
     state = raft.state[0]
     if state["role"] != CANDIDATE:
@@ -89,7 +97,7 @@ def on_vote_answer(raft: Any, message: Any) -> int:
 
 
 @kernel
-def on_pre_vote_answer(raft: Any, message: Any) -> int:
+def on_pre_vote_answer(raft: Raft, message: Message) -> int:
     """PRE_VOTE_ANSWER: with a majority's consent the member stands for election.
 
     A consent carries the term that was asked about, a refusal the term of the one that refuses.

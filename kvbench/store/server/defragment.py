@@ -1,19 +1,18 @@
 """Defragment: what the keyspace does not use goes back to the system. Nothing moves."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt import libc
 from kvbench.rt.buffer import load_le32
 from kvbench.store.keyspace import arena
 from kvbench.store.keyspace.changes import count_bytes
-from kvbench.store.keyspace.keyspace_records import CLASSES, UNIT_BYTES
+from kvbench.store.keyspace.keyspace_records import CLASSES, UNIT_BYTES, Store
 
 PAGE_BYTES = 4096
 
 
 @kernel
-def give_pages(area: Any, at: int, end: int) -> int:
+def give_pages(area: Buffer, at: int, end: int) -> int:
     """Give back the whole pages of ``area[at:end]``. Returns their bytes."""
     base = libc.address(area, 0)
     first = (base + at + PAGE_BYTES - 1) // PAGE_BYTES * PAGE_BYTES
@@ -24,7 +23,7 @@ def give_pages(area: Any, at: int, end: int) -> int:
 
 
 @kernel
-def defragment(store: Any) -> None:
+def defragment(store: Store) -> None:
     """Join what is free of the arena, and give back all of its pages."""
     space, area = store.spaces[0], store.arena
     arena.join(space, area)

@@ -6,16 +6,16 @@ open them anew at another member. The connection itself is the client's to close
 client is lost.
 """
 
-from typing import Any
-
 from kvbench.grpc_server import answers, intake, sockets
-from kvbench.grpc_server.grpc_records import AWARE, DONE, GRPC, OPEN, TOLD, UNKNOWN
+from kvbench.grpc_server.grpc_records import AWARE, DONE, GRPC, OPEN, TOLD, UNKNOWN, Connections
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt import libc
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.store.server import watches
-from kvbench.wire.http2_records import NO_ERROR
+from kvbench.store.server.server_records import Server
+from kvbench.wire.http2_records import NO_ERROR, Http2
 
 STOPPED = int(StoreError.STOPPED)
 LEAVE_NS = 2_500_000_000
@@ -27,7 +27,7 @@ CLOSE_NS = 200_000_000
 
 
 @kernel
-def begin(server: Any, connections: Any, now: int) -> None:
+def begin(server: Server, connections: Connections, now: int) -> None:
     """Accept no more connections, and ask the clients of all others to leave."""
     state = server.state[0]
     state["leave_by_ns"] = now + LEAVE_NS
@@ -41,14 +41,14 @@ def begin(server: Any, connections: Any, now: int) -> None:
 
 
 @kernel
-def call_at(h2: Any, place: int) -> int:
+def call_at(h2: Http2, place: int) -> int:
     """The call of the stream at a place, -1: none."""
     stream = h2["streams"][place]
     return int(stream["tag"]) if stream["id"] != 0 else -1
 
 
 @kernel
-def end_calls(server: Any, connections: Any, store: Any, position: int) -> bool:
+def end_calls(server: Server, connections: Connections, store: Store, position: int) -> bool:
     """End a connection's streams if nothing but them is left of its calls. Returns whether all its calls are over."""
     h2 = connections.http2[position]
     for place in range(int(h2["ring"])):
@@ -64,7 +64,7 @@ def end_calls(server: Any, connections: Any, store: Any, position: int) -> bool:
 
 
 @kernel
-def go_on(server: Any, connections: Any, store: Any, now: int) -> bool:
+def go_on(server: Server, connections: Connections, store: Store, now: int) -> bool:
     """A tick: take each connection to its next stage. Returns whether no client is left, or time is up."""
     is_late = bool(now >= server.state[0]["leave_by_ns"])
     is_empty = True

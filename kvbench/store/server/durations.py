@@ -1,6 +1,8 @@
 """Histograms of durations, and their lines in Prometheus' text format."""
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from kvbench.jit.records import Numbers
 
 Samples = list[tuple[str, float | int]]
 """Lines of a metric: what follows its name, and the value."""
@@ -10,9 +12,9 @@ class Durations(NamedTuple):
     """How long something took each time; written by others, and only read here."""
 
     bounds_s: tuple[float, ...]
-    counts: Any
+    counts: Numbers
     """int64[bounds + 1]: how many took at most so long, the last one: longer than all"""
-    sum_ns: Any
+    sum_ns: Numbers
     """int64[1]"""
 
     def samples(self, labels: str = "") -> Samples:

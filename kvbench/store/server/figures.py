@@ -1,10 +1,11 @@
 """Publishes the member's counters in an array that /metrics, /health and log messages are made from."""
 
-from typing import Any
-
+from kvbench.grpc_server.grpc_records import Connections
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.rt.atomics import store
-from kvbench.store.server.server_records import Figure
+from kvbench.store.member.state import MemberState
+from kvbench.store.server.server_records import Figure, Server
 
 _TERM, _LEADER, _ROLE, _COMMIT, _APPLIED = (int(Figure[n]) for n in ("TERM", "LEADER", "ROLE", "COMMIT", "APPLIED"))
 _LAST, _BASE, _DURABLE = (int(Figure[n]) for n in ("LAST_INDEX", "BASE_INDEX", "DURABLE_INDEX"))
@@ -22,7 +23,7 @@ _FILE, _NUMBER, _OFFSET, _ERRNO = (int(Figure[f"FAILED_{n}"]) for n in ("FILE", 
 
 
 @kernel
-def publish(server: Any, connections: Any, member: Any) -> None:
+def publish(server: Server, connections: Connections, member: MemberState) -> None:
     """Write all figures."""
     publish_member(server.figures, member)
     to, own, state = server.figures, server.state[0], connections.state[0]
@@ -42,7 +43,7 @@ def publish(server: Any, connections: Any, member: Any) -> None:
 
 
 @kernel
-def publish_member(to: Any, member: Any) -> None:
+def publish_member(to: Numbers, member: MemberState) -> None:
     """Those of raft, log and store."""
     state, raft, keys = member.state[0], member.raft.state[0], member.store.state[0]
     store(to, _TERM, int(raft["term"]))

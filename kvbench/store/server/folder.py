@@ -20,14 +20,14 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
+from kvbench.jit.records import Buffer, Table
 from kvbench.store.log import append, mark
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.identity import Identity, pack_identity, unpack_identity
 from kvbench.store.log.log_records import Log, LogDamage, new_log
 from kvbench.store.log.replay import Cut, Replayed, Segment
-from kvbench.store.log.snapshot import new_stream, read_frame, read_snapshot_header
+from kvbench.store.log.snapshot import SnapshotStream, new_stream, read_frame, read_snapshot_header
 from kvbench.store.member.member_records import File
 
 SNAPSHOT_FRAME_BYTES_MAX = 1 << 20
@@ -86,11 +86,11 @@ class SnapshotFound:
     revision: int
 
 
-Take = Callable[[Sequence[Segment], npt.NDArray[np.uint8], SnapshotFound], Replayed]
+Take = Callable[[Sequence[Segment], Buffer, SnapshotFound], Replayed]
 """(segments, the mark's bytes, snapshot): a member's replay (log.replay). Raises Damage."""
 
 
-TakeFrame = Callable[[npt.NDArray[np.uint8], int, int], int]
+TakeFrame = Callable[[Buffer, int, int], int]
 """(buf, at, end): takes a frame's payload. Returns 0, or a negative code."""
 
 
@@ -336,7 +336,7 @@ class Folder:
     def _segment(self, number: int) -> Segment:
         path = self.path(File.SEGMENT, number)
 
-        def read(buf: npt.NDArray[np.uint8], offset: int) -> None:
+        def read(buf: Buffer, offset: int) -> None:
             with open(path, "rb", buffering=0) as file:
                 file.seek(offset)
                 view = buf.data
@@ -419,7 +419,7 @@ class Folder:
             path.unlink()
 
 
-def read_stream(file: Any, stream: Any, size: int, take: TakeFrame | None = None) -> tuple[int, int]:
+def read_stream(file: Any, stream: Table[SnapshotStream], size: int, take: TakeFrame | None = None) -> tuple[int, int]:
     """Read a snapshot from a file of ``size`` bytes: (0 or a LogDamage, offset reached).
 
     ``take`` gets each frame's payload, ``buf[at:end]``, may write over LEFT_BYTES_MAX bytes before it, and returns 0 or

@@ -1,8 +1,7 @@
 """As much of HTTP/1.1 as /metrics, /health and /version need: one request a connection, its body ignored."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import load_be32
 
 HEAD_BYTES_MAX = 8192
@@ -14,13 +13,13 @@ _PUT, _DELETE, _OPTIONS, _PATCH = 0x50555420, 0x44454C45, 0x4F505449, 0x50415443
 
 
 @kernel
-def is_http2(buf: Any, at: int) -> bool:
+def is_http2(buf: Buffer, at: int) -> bool:
     """Whether a connection's first four bytes are those of HTTP/2's preface."""
     return load_be32(buf, at) == _PRI
 
 
 @kernel
-def is_http1(buf: Any, at: int) -> bool:
+def is_http1(buf: Buffer, at: int) -> bool:
     """Whether a connection's first four bytes are those of an HTTP/1.1 request."""
     word = load_be32(buf, at)
     if word == _GET or word == _HEAD or word == _POST or word == _PUT:
@@ -29,7 +28,7 @@ def is_http1(buf: Any, at: int) -> bool:
 
 
 @kernel
-def head_bytes(buf: Any, at: int, stop: int) -> int:
+def head_bytes(buf: Buffer, at: int, stop: int) -> int:
     """Length of the request's head, its empty line included; 0: it is not all there; TOO_LARGE."""
     last = min(stop, at + HEAD_BYTES_MAX) - 3
     for position in range(at, last):

@@ -4,20 +4,21 @@ New calls of such a client are refused at once (``requests``). Streams are deare
 long as three elections may take.
 """
 
-from typing import Any
-
 from kvbench.grpc_server import answers, intake
+from kvbench.grpc_server.grpc_records import Connections
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.member.member_records import NO_MEMBER
+from kvbench.store.member.state import MemberState
 from kvbench.store.server import watches
+from kvbench.store.server.server_records import Server
 
 NO_LEADER = int(StoreError.NO_LEADER)
 ELECTIONS = 3
 
 
 @kernel
-def end_streams(server: Any, connections: Any, member: Any, now: int) -> None:
+def end_streams(server: Server, connections: Connections, member: MemberState, now: int) -> None:
     """A tick: end them when there has been no leader for long enough."""
     state = server.state[0]
     if member.raft.state[0]["leader"] != NO_MEMBER:

@@ -5,20 +5,20 @@ what it has for clients, watchers, other members and the disk goes out. The loop
 or the next tick is due.
 """
 
-from typing import Any
-
 from kvbench.grpc_server import answers, idle, intake, sockets, sweep
-from kvbench.grpc_server.grpc_records import ENDING, FREE, GONE, GRPC, HTTP1, NOT_HTTP, OPEN, PEER, UNKNOWN
+from kvbench.grpc_server.grpc_records import ENDING, FREE, GONE, GRPC, HTTP1, NOT_HTTP, OPEN, PEER, UNKNOWN, Connections
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.rt import atomics, libc
 from kvbench.rt.clock import monotonic_ns
 from kvbench.store.member import compiled_step
 from kvbench.store.member.member_records import CommandKind
+from kvbench.store.member.state import MemberState
 from kvbench.store.server import draining, figures, http1, leaderless, peers, python_ring, requests, watches
 from kvbench.store.server.defragment import defragment
-from kvbench.store.server.disk import give_commands, take_results
-from kvbench.store.server.server_records import DISK_TAG, OUT_TAG, PYTHON_TAG, Figure
+from kvbench.store.server.disk import DiskQueues, give_commands, take_results
+from kvbench.store.server.python_ring import PythonRing
+from kvbench.store.server.server_records import DISK_TAG, OUT_TAG, PYTHON_TAG, Figure, Server
 from kvbench.wire.grpc import CANCELLED
 from kvbench.wire.http2_records import NO_ERROR
 
@@ -39,7 +39,7 @@ TRIM_NS = 1_000_000_000
 
 
 @kernel
-def begin(server: Any, connections: Any, ring: Any) -> int:
+def begin(server: Server, connections: Connections, ring: PythonRing) -> int:
     """Watch the listener, the disk's and Python's descriptors. Returns 0, or -errno."""
     state = server.state[0]
     code = sockets.listen(connections, int(state["listener"]))
@@ -54,7 +54,7 @@ def begin(server: Any, connections: Any, ring: Any) -> int:
 
 
 @kernel
-def classify(server: Any, connections: Any, member: Any, position: int) -> int:
+def classify(server: Server, connections: Connections, member: MemberState, position: int) -> int:
     """See what a new connection speaks. Returns 1: known now; 0: more must come; or a code.
 
     As in etcd, a client is not greeted before this member serves: so it sends its calls to another one meanwhile.
@@ -85,7 +85,7 @@ def classify(server: Any, connections: Any, member: Any, position: int) -> int:
 
 
 @kernel
-def begin_serving(server: Any, connections: Any) -> None:
+def begin_serving(server: Server, connections: Connections) -> None:
     """This member serves from now on: greet the clients that wait for it."""
     server.state[0]["serving"] = 1
     for position in range(int(connections.state[0]["link_used"])):
@@ -95,7 +95,7 @@ def begin_serving(server: Any, connections: Any) -> None:
 
 
 @kernel
-def read_http(connections: Any, ring: Any, position: int) -> int:
+def read_http(connections: Connections, ring: PythonRing, position: int) -> int:
     """Pass a request's head on to Python once it is there; what follows it is ignored. Returns 0 or a code."""
     state, link = connections.state[0], connections.links[position]
     at, stop = int(state["at"]), int(state["stop"])
@@ -115,7 +115,9 @@ def read_http(connections: Any, ring: Any, position: int) -> int:
 
 
 @kernel
-def read_grpc(server: Any, connections: Any, member: Any, ring: Any, position: int, now: int) -> int:
+def read_grpc(
+    server: Server, connections: Connections, member: MemberState, ring: PythonRing, position: int, now: int
+) -> int:
     """Deal with all requests that were read of a connection. Returns 0 or a code."""
     state = connections.state[0]
     while True:
@@ -134,7 +136,15 @@ def read_grpc(server: Any, connections: Any, member: Any, ring: Any, position: i
 
 
 @kernel
-def read_link(server: Any, connections: Any, member: Any, ring: Any, position: int, receive: bool, now: int) -> int:
+def read_link(
+    server: Server,
+    connections: Connections,
+    member: MemberState,
+    ring: PythonRing,
+    position: int,
+    receive: bool,
+    now: int,
+) -> int:
     """Read a connection and deal with what came. Returns 0, or a code: drop it."""
     link = connections.links[position]
     if link["kind"] == PEER:
@@ -164,7 +174,7 @@ def read_link(server: Any, connections: Any, member: Any, ring: Any, position: i
 
 
 @kernel
-def read_peer(server: Any, connections: Any, member: Any, position: int, now: int) -> int:
+def read_peer(server: Server, connections: Connections, member: MemberState, position: int, now: int) -> int:
     """Read from another member. Returns 0, or a code: drop the connection."""
     got = peers.receive(server, connections, position, now)
     if got <= 0:
@@ -173,7 +183,7 @@ def read_peer(server: Any, connections: Any, member: Any, position: int, now: in
 
 
 @kernel
-def drop(server: Any, connections: Any, member: Any, position: int, code: int, now: int) -> None:
+def drop(server: Server, connections: Connections, member: MemberState, position: int, code: int, now: int) -> None:
     """Break a connection off, after one try to send what is written."""
     link = connections.links[position]
     if link["state"] == FREE:
@@ -194,7 +204,7 @@ def drop(server: Any, connections: Any, member: Any, position: int, code: int, n
 
 
 @kernel
-def make_place(connections: Any, now: int) -> None:
+def make_place(connections: Connections, now: int) -> None:
     """Close the connection that has had no call for the longest time. Its client is told to connect again."""
     position = idle.longest_idle(connections)
     if position >= 0:
@@ -205,7 +215,7 @@ def make_place(connections: Any, now: int) -> None:
 
 
 @kernel
-def accept_some(server: Any, connections: Any, now: int) -> None:
+def accept_some(server: Server, connections: Connections, now: int) -> None:
     """Accept the connections that wait, a bounded number of them: one, which epoll spoke of, once all places are taken.
 
     That one gets the place of an idle connection, or is turned away when there is none.
@@ -224,7 +234,9 @@ def accept_some(server: Any, connections: Any, now: int) -> None:
 
 
 @kernel
-def on_link_event(server: Any, connections: Any, member: Any, ring: Any, position: int, mask: int, now: int) -> None:
+def on_link_event(
+    server: Server, connections: Connections, member: MemberState, ring: PythonRing, position: int, mask: int, now: int
+) -> None:
     """epoll reported a connection."""
     link = connections.links[position]
     if link["state"] == FREE:
@@ -242,7 +254,15 @@ def on_link_event(server: Any, connections: Any, member: Any, ring: Any, positio
 
 
 @kernel
-def on_events(server: Any, connections: Any, member: Any, disk: Any, ring: Any, happened: int, now: int) -> None:
+def on_events(
+    server: Server,
+    connections: Connections,
+    member: MemberState,
+    disk: DiskQueues,
+    ring: PythonRing,
+    happened: int,
+    now: int,
+) -> None:
     """Deal with what epoll reported."""
     for event in range(happened):
         tag, mask = table.event_tag(connections, event), table.event_mask(connections, event)
@@ -261,7 +281,7 @@ def on_events(server: Any, connections: Any, member: Any, disk: Any, ring: Any, 
 
 
 @kernel
-def take_commands(server: Any, connections: Any, member: Any, ring: Any, now: int) -> None:
+def take_commands(server: Server, connections: Connections, member: MemberState, ring: PythonRing, now: int) -> None:
     """Pass Python's commands on to the member; before it is to stop, clients are asked to leave."""
     while True:
         first = python_ring.take_command(ring)
@@ -281,7 +301,7 @@ def take_commands(server: Any, connections: Any, member: Any, ring: Any, now: in
 
 
 @kernel
-def command(member: Any, ring: Any, now: int, kind: int, a: int, handle: int) -> None:
+def command(member: MemberState, ring: PythonRing, now: int, kind: int, a: int, handle: int) -> None:
     """Have the member carry out a command; one that it refuses is answered here."""
     code = compiled_step.command(member, now, kind, a, handle)
     if code != 0:
@@ -290,7 +310,7 @@ def command(member: Any, ring: Any, now: int, kind: int, a: int, handle: int) ->
 
 
 @kernel
-def go_on(server: Any, connections: Any, member: Any, ring: Any, now: int) -> None:
+def go_on(server: Server, connections: Connections, member: MemberState, ring: PythonRing, now: int) -> None:
     """Go on with connections that were blocked and no longer are."""
     total = int(connections.again[0])
     connections.again[0] = 0
@@ -306,7 +326,7 @@ def go_on(server: Any, connections: Any, member: Any, ring: Any, now: int) -> No
 
 
 @kernel
-def on_tick(server: Any, connections: Any, member: Any, ring: Any, now: int) -> None:
+def on_tick(server: Server, connections: Connections, member: MemberState, ring: PythonRing, now: int) -> None:
     """Tell the member that time has passed, connect to others, and look for what stands still."""
     state = server.state[0]
     ticks = 0
@@ -338,7 +358,9 @@ def on_tick(server: Any, connections: Any, member: Any, ring: Any, now: int) -> 
 
 
 @kernel
-def advance(server: Any, connections: Any, member: Any, disk: Any, ring: Any, now: int) -> None:
+def advance(
+    server: Server, connections: Connections, member: MemberState, disk: DiskQueues, ring: PythonRing, now: int
+) -> None:
     """Have the member do what it can, and pass on what comes of it."""
     state = server.state[0]
     more = 1
@@ -364,7 +386,7 @@ def advance(server: Any, connections: Any, member: Any, disk: Any, ring: Any, no
 
 
 @kernel
-def flush_dirty(server: Any, connections: Any, member: Any, now: int) -> None:
+def flush_dirty(server: Server, connections: Connections, member: MemberState, now: int) -> None:
     """Send what was written in this turn."""
     total = int(connections.dirty[0])
     connections.dirty[0] = 0
@@ -377,7 +399,7 @@ def flush_dirty(server: Any, connections: Any, member: Any, now: int) -> None:
 
 
 @kernel
-def run(server: Any, connections: Any, member: Any, disk: Any, ring: Any) -> int:
+def run(server: Server, connections: Connections, member: MemberState, disk: DiskQueues, ring: PythonRing) -> int:
     """Serve until the stop flag is set, or the member cannot go on. Returns 0, -errno, or the member's code."""
     state = server.state[0]
     code = begin(server, connections, ring)
@@ -413,7 +435,7 @@ def run(server: Any, connections: Any, member: Any, disk: Any, ring: Any) -> int
 
 
 @kernel
-def say_goodbye(connections: Any, now: int) -> None:
+def say_goodbye(connections: Connections, now: int) -> None:
     """Tell every client that no more is accepted, as far as that can be sent at once."""
     for position in range(connections.state[0]["link_used"]):
         link = connections.links[position]

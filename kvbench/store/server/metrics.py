@@ -6,15 +6,17 @@ All names are there that etcd's own dashboard and alerts ask for (contrib/mixin 
 import os
 import resource
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kvbench.grpc_server.grpc_records import DURATION_BOUNDS_NS, DURATIONS, METHODS_COUNTED, STATUSES
 from kvbench.grpc_server.intake import NO_METHOD
+from kvbench.jit.records import Numbers, Table
 from kvbench.ops.errors import ErrorCode
+from kvbench.store.member.member_records import Statistics
 from kvbench.store.server.durations import Durations, Samples
 from kvbench.store.server.identity import API_VERSION, Identity
 from kvbench.store.server.round_trips import RoundTrips
-from kvbench.store.server.server_records import Figure
+from kvbench.store.server.server_records import Figure, Way
 from kvbench.wire.etcd_methods import PATHS, Method
 
 NOSPACE = 1
@@ -28,15 +30,15 @@ class Sources(NamedTuple):
     """Where the figures come from; all are written by the loop and the disk threads, and only read here."""
 
     identity: Identity
-    figures: Any
+    figures: Numbers
     """int64[FIGURES]"""
-    started: Any
-    handled: Any
-    durations: Any
+    started: Numbers
+    handled: Numbers
+    durations: Numbers
     """These three as GrpcEnd has them."""
-    statistics: Any
+    statistics: Table[Statistics]
     """STATISTICS[1]"""
-    ways: Any
+    ways: Table[Way]
     """WAY[MEMBERS_MAX]"""
     quota_bytes: int
     log_syncs: Durations

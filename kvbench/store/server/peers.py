@@ -1,16 +1,16 @@
 """Connections between members: one to each peer for sending, one from each peer for receiving."""
 
-from typing import Any
-
 from kvbench.grpc_server import sockets
-from kvbench.grpc_server.grpc_records import GONE, PEER, RECV_BYTES
+from kvbench.grpc_server.grpc_records import GONE, PEER, RECV_BYTES, Connections
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.net import table
 from kvbench.net.net_records import ADDRESS_BYTES
 from kvbench.rt import libc
 from kvbench.rt.buffer import copy, load_le32, store_le32
 from kvbench.store.member.compiled_step import connected, deliver, disconnected
-from kvbench.store.server.server_records import CONNECTED, CONNECTING, IDLE, OUT_TAG
+from kvbench.store.member.state import MemberState
+from kvbench.store.server.server_records import CONNECTED, CONNECTING, IDLE, OUT_TAG, Server, Way
 from kvbench.wire import peer as frames
 
 BACKOFF_FIRST_NS = 20_000_000
@@ -27,7 +27,7 @@ network is whole again.
 
 
 @kernel
-def begin(server: Any, connections: Any, member: Any, now: int) -> None:
+def begin(server: Server, connections: Connections, member: MemberState, now: int) -> None:
     """Connect to every other member that there is no way to and whose time has come."""
     state = member.state[0]
     for peer in range(state["members"]):
@@ -41,7 +41,7 @@ def begin(server: Any, connections: Any, member: Any, now: int) -> None:
 
 
 @kernel
-def connect(server: Any, connections: Any, peer: int, now: int) -> None:
+def connect(server: Server, connections: Connections, peer: int, now: int) -> None:
     """Begin to connect to a member."""
     way = server.ways[peer]
     at = peer * ADDRESS_BYTES
@@ -64,7 +64,7 @@ def connect(server: Any, connections: Any, peer: int, now: int) -> None:
 
 
 @kernel
-def back_off(way: Any, now: int) -> None:
+def back_off(way: Way, now: int) -> None:
     """Try again in 20 ms, twice as late with each failure, at most 1.3 s."""
     way["retry_at_ns"] = now + (BACKOFF_FIRST_NS << min(int(way["failures"]), BACKOFFS_MAX))
     way["failures"] += 1
@@ -72,7 +72,7 @@ def back_off(way: Any, now: int) -> None:
 
 
 @kernel
-def lose(server: Any, member: Any, peer: int, now: int) -> None:
+def lose(server: Server, member: MemberState, peer: int, now: int) -> None:
     """The way to a member broke."""
     way = server.ways[peer]
     if way["state"] == CONNECTED:
@@ -87,7 +87,7 @@ def lose(server: Any, member: Any, peer: int, now: int) -> None:
 
 
 @kernel
-def on_event(server: Any, connections: Any, member: Any, peer: int, mask: int, now: int) -> None:
+def on_event(server: Server, connections: Connections, member: MemberState, peer: int, mask: int, now: int) -> None:
     """epoll reported something of the way to a member."""
     way = server.ways[peer]
     if way["state"] == IDLE:
@@ -103,7 +103,7 @@ def on_event(server: Any, connections: Any, member: Any, peer: int, mask: int, n
 
 
 @kernel
-def greet(server: Any, connections: Any, member: Any, peer: int, now: int) -> bool:
+def greet(server: Server, connections: Connections, member: MemberState, peer: int, now: int) -> bool:
     """connect() is over: say who speaks. Returns whether it succeeded."""
     way, state = server.ways[peer], member.state[0]
     fd = int(way["fd"])
@@ -127,7 +127,7 @@ def greet(server: Any, connections: Any, member: Any, peer: int, now: int) -> bo
 
 
 @kernel
-def watch(connections: Any, way: Any, peer: int, mask: int) -> None:
+def watch(connections: Connections, way: Way, peer: int, mask: int) -> None:
     """Have epoll watch the way to a member for ``mask``."""
     if way["mask"] != mask:
         way["mask"] = mask
@@ -135,7 +135,7 @@ def watch(connections: Any, way: Any, peer: int, mask: int) -> None:
 
 
 @kernel
-def send(server: Any, connections: Any, member: Any, peer: int, now: int) -> None:
+def send(server: Server, connections: Connections, member: MemberState, peer: int, now: int) -> None:
     """Send what the member has for a peer, as far as the socket takes it."""
     way, link = server.ways[peer], member.links[peer]
     left = int(link["end"]) - int(link["start"])
@@ -155,7 +155,7 @@ def send(server: Any, connections: Any, member: Any, peer: int, now: int) -> Non
 
 
 @kernel
-def send_all(server: Any, connections: Any, member: Any, now: int) -> None:
+def send_all(server: Server, connections: Connections, member: MemberState, now: int) -> None:
     """Send to every member that has not been told yet that its socket is full."""
     for peer in range(member.state[0]["members"]):
         way = server.ways[peer]
@@ -164,13 +164,13 @@ def send_all(server: Any, connections: Any, member: Any, now: int) -> None:
 
 
 @kernel
-def is_hello(buf: Any, at: int) -> bool:
+def is_hello(buf: Buffer, at: int) -> bool:
     """Whether a connection's first four bytes are those of a member's greeting."""
     return load_le32(buf, at) == frames.HELLO_BYTES
 
 
 @kernel
-def read_greeting(server: Any, member: Any, buf: Any, at: int) -> int:
+def read_greeting(server: Server, member: MemberState, buf: Buffer, at: int) -> int:
     """The position of the member whose HELLO is at ``at``, or a PeerError."""
     own, stop = member.state[0], at + frames.HELLO_BYTES
     sender = frames.read_hello(buf, at, stop, int(own["member"]), int(own["cluster_id"]), int(own["members"]))
@@ -181,7 +181,7 @@ def read_greeting(server: Any, member: Any, buf: Any, at: int) -> int:
 
 
 @kernel
-def welcome(server: Any, connections: Any, member: Any, position: int) -> int:
+def welcome(server: Server, connections: Connections, member: MemberState, position: int) -> int:
     """Read the greeting of what says it is another member. Returns 1: it is one; 0: more must come; or a code.
 
     A member speaks on one connection at a time: the one that it had before is closed, since it may have broken without
@@ -213,13 +213,13 @@ def welcome(server: Any, connections: Any, member: Any, position: int) -> int:
 
 
 @kernel
-def leave(server: Any, connections: Any, position: int) -> None:
+def leave(server: Server, connections: Connections, position: int) -> None:
     """A connection of another member is about to be closed."""
     server.state[0]["area_link"][connections.links[position]["tag"]] = -1
 
 
 @kernel
-def receive(server: Any, connections: Any, position: int, now: int) -> int:
+def receive(server: Server, connections: Connections, position: int, now: int) -> int:
     """Read from another member. Returns how many bytes came, or GONE."""
     link, state = connections.links[position], server.state[0]
     area = int(link["tag"])
@@ -249,7 +249,7 @@ def receive(server: Any, connections: Any, position: int, now: int) -> int:
 
 
 @kernel
-def deliver_all(server: Any, member: Any, area: int, now: int) -> int:
+def deliver_all(server: Server, member: MemberState, area: int, now: int) -> int:
     """Hand the member every whole frame of the one at position ``area``. Returns 0, or a code: break off."""
     state = server.state[0]
     base = area * int(state["area_bytes"])
@@ -268,7 +268,7 @@ def deliver_all(server: Any, member: Any, area: int, now: int) -> int:
 
 
 @kernel
-def close_all(server: Any, member: Any, now: int) -> None:
+def close_all(server: Server, member: MemberState, now: int) -> None:
     """Close the ways to all members."""
     for peer in range(member.state[0]["members"]):
         if server.ways[peer]["state"] != IDLE:

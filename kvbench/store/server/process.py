@@ -17,7 +17,6 @@ from dataclasses import replace
 from enum import IntEnum
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from kvbench.admin.addresses import join_address
 from kvbench.grpc_server.grpc_records import Connections, new_connections
@@ -25,10 +24,10 @@ from kvbench.jit import compile_for
 from kvbench.jit.ahead import STORE, compile_ahead
 from kvbench.store.log.identity import Identity as LogIdentity
 from kvbench.store.member.codes import MemberError
-from kvbench.store.member.member_records import Buffer, CommandKind, File
+from kvbench.store.member.member_records import CommandKind, DiskBuffer, File
 from kvbench.store.member.recovery import recover
 from kvbench.store.member.state import MemberConfig, MemberState, new_member
-from kvbench.store.server.disk import Disk
+from kvbench.store.server.disk import Disk, DiskQueues
 from kvbench.store.server.disk_thread import SYNC_BUCKET_COUNT, SYNC_BUCKETS, SYNC_NS, DiskQueue
 from kvbench.store.server.durations import Durations
 from kvbench.store.server.folder import Folder, FolderDamaged, FolderError, FolderForeign, FolderInUse, FolderNewer
@@ -105,8 +104,8 @@ class Member:
         self.settings, self.folder, self.identity = settings, folder, identity
         self.core: MemberState = new_member(member_config(settings, identity))
         self.disk = Disk(folder, {
-            Buffer.RING: self.core.log.ring, Buffer.MARK: self.core.mark, Buffer.PIECES: self.core.pieces,
-            Buffer.READING: self.core.reading,
+            DiskBuffer.RING: self.core.log.ring, DiskBuffer.MARK: self.core.mark, DiskBuffer.PIECES: self.core.pieces,
+            DiskBuffer.READING: self.core.reading,
         })  # fmt: skip
         self.ring: PythonRing = new_python_ring()
         message_bytes_max = settings.request_bytes_max + GRPC_OVERHEAD_BYTES
@@ -118,7 +117,7 @@ class Member:
         self.server: Server = new_server(
             listener,
             self.disk.wake,
-            [(numbers_of(host)[0], port) for host, port in settings.addresses],
+            [(numbers_of(host)[0], port) for host, port in settings.dial_addresses or settings.addresses],
             make_proofs(settings.secret, identity),
             int(self.core.state[0]["frame_bytes_max"]),
             len(store.watchers),
@@ -137,7 +136,7 @@ class Member:
         self._thread = threading.Thread(target=self._run, name="loop", daemon=True)
 
     @property
-    def kernels(self) -> tuple[Any, ...]:
+    def kernels(self) -> tuple[Server, Connections, MemberState, DiskQueues, PythonRing]:
         """Arguments of the loop's kernel."""
         return (self.server, self.connections, self.core, self.disk.queues, self.ring)
 

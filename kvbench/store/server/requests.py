@@ -1,19 +1,30 @@
 """Routes each gRPC request to the member, the watch streams or Python, and returns the response."""
 
-from typing import Any
-
 from kvbench.grpc_server import answers, refusals, sockets
+from kvbench.grpc_server.grpc_records import Connections
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import copy
 from kvbench.store.keyspace import requests
+from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.store.member import compiled_step, step
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.member_records import NO_MEMBER
+from kvbench.store.member.state import MemberState
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.store.server import figures, python_ring, watches
-from kvbench.store.server.python_ring import ANSWER_BYTES, ANSWER_NUMBERS, ANSWER_SLOTS, FILLED, FREE, LOST, Question
-from kvbench.store.server.server_records import BUSY_NUMBERS, Figure
+from kvbench.store.server.python_ring import (
+    ANSWER_BYTES,
+    ANSWER_NUMBERS,
+    ANSWER_SLOTS,
+    FILLED,
+    FREE,
+    LOST,
+    PythonRing,
+    Question,
+)
+from kvbench.store.server.server_records import BUSY_NUMBERS, Figure, Server
 from kvbench.wire import etcd_methods, grpc_pool
 from kvbench.wire.protobuf import message_field_bytes, write_length
 
@@ -30,7 +41,14 @@ BUSY_NS = 7_000_000_000
 
 @kernel
 def on_request(
-    server: Any, connections: Any, member: Any, ring: Any, number: int, at: int, stop: int, now: int
+    server: Server,
+    connections: Connections,
+    member: MemberState,
+    ring: PythonRing,
+    number: int,
+    at: int,
+    stop: int,
+    now: int,
 ) -> None:
     """A call's request lies at ``arena[at:stop]``."""
     call = connections.calls[number]
@@ -72,7 +90,7 @@ def on_request(
 
 
 @kernel
-def may_return(member: Any, method: int) -> bool:
+def may_return(member: MemberState, method: int) -> bool:
     """Whether a request went to another member, and may be given back when that does not lead any more."""
     if member.raft.state[0]["role"] == LEADER:
         return False
@@ -87,7 +105,7 @@ def offered_as(method: int) -> int:
 
 
 @kernel
-def unstreamable(store: Any, buf: Any, at: int, stop: int) -> int:
+def unstreamable(store: Store, buf: Buffer, at: int, stop: int) -> int:
     """The Refusal of a RangeRequest that etcd does not stream; -1: it does, or refuses it as a Range too."""
     if requests.check(store, etcd_methods.RANGE, buf, at, stop) < 0:
         return -1
@@ -100,13 +118,15 @@ def unstreamable(store: Any, buf: Any, at: int, stop: int) -> int:
 
 
 @kernel
-def may_not_watch(server: Any, member: Any) -> bool:
+def may_not_watch(server: Server, member: MemberState) -> bool:
     """Whether the member cannot say yet what is new: it starts, or is given another state."""
     return bool(member.state[0]["loading"] != 0 or server.figures[READY] == 0)
 
 
 @kernel
-def defer_request(server: Any, connections: Any, member: Any, number: int, at: int, stop: int, now: int) -> None:
+def defer_request(
+    server: Server, connections: Connections, member: MemberState, number: int, at: int, stop: int, now: int
+) -> None:
     """The member has no room for a request now: keep it."""
     state, pool = server.state[0], connections.state[0]["pool"]
     slots = len(server.busy) // BUSY_NUMBERS
@@ -126,7 +146,7 @@ def defer_request(server: Any, connections: Any, member: Any, number: int, at: i
 
 
 @kernel
-def line_up(server: Any, handle: int, buffer: int, size: int, since_ns: int) -> None:
+def line_up(server: Server, handle: int, buffer: int, size: int, since_ns: int) -> None:
     """Have the request in a buffer of the pool offered once all before it are taken; there is a place for it."""
     state = server.state[0]
     first = int(state["busy_tail"]) % (len(server.busy) // BUSY_NUMBERS) * BUSY_NUMBERS
@@ -139,7 +159,7 @@ def line_up(server: Any, handle: int, buffer: int, size: int, since_ns: int) -> 
 
 
 @kernel
-def take_returned(server: Any, connections: Any, number: int) -> None:
+def take_returned(server: Server, connections: Connections, number: int) -> None:
     """The member gives a request back that was not done and never will be: it is offered again with the next tick.
 
     Where it was not kept, the client hears what etcd says of a request that was lost with a leader.
@@ -156,7 +176,7 @@ def take_returned(server: Any, connections: Any, number: int) -> None:
 
 
 @kernel
-def offer_again(server: Any, connections: Any, member: Any, now: int) -> None:
+def offer_again(server: Server, connections: Connections, member: MemberState, now: int) -> None:
     """Offer what was put off, as far as the member has room now."""
     state, pool = server.state[0], connections.state[0]["pool"]
     if now < state["busy_rest_ns"]:
@@ -186,7 +206,9 @@ def offer_again(server: Any, connections: Any, member: Any, now: int) -> None:
 
 
 @kernel
-def offer_one(server: Any, connections: Any, member: Any, number: int, at: int, stop: int, now: int) -> int:
+def offer_one(
+    server: Server, connections: Connections, member: MemberState, number: int, at: int, stop: int, now: int
+) -> int:
     """Offer a request that was put off. Returns 1: it must wait further, 0, or a StoreError."""
     call = connections.calls[number]
     if call["method"] != etcd_methods.WATCH:
@@ -201,7 +223,7 @@ def offer_one(server: Any, connections: Any, member: Any, number: int, at: int, 
 
 
 @kernel
-def half_closed(connections: Any, number: int) -> None:
+def half_closed(connections: Connections, number: int) -> None:
     """The peer of a stream of many requests sends no more: end it once all are answered.
 
     As in etcd, its watchers are sent events all the same.
@@ -212,7 +234,7 @@ def half_closed(connections: Any, number: int) -> None:
 
 
 @kernel
-def take_replies(server: Any, connections: Any, member: Any, ring: Any) -> None:
+def take_replies(server: Server, connections: Connections, member: MemberState, ring: PythonRing) -> None:
     """Answer the calls that the member has replies for."""
     for place in range(member.state[0]["replies"]):
         reply = member.replies[place]
@@ -233,7 +255,7 @@ def take_replies(server: Any, connections: Any, member: Any, ring: Any) -> None:
 
 
 @kernel
-def answer(connections: Any, number: int, code: int, source: Any, at: int, size: int) -> None:
+def answer(connections: Connections, number: int, code: int, source: Buffer, at: int, size: int) -> None:
     """Answer a call with ``source[at : at + size]``, or a StoreError."""
     if code < 0:
         answers.fail_store(connections, number, code)
@@ -260,7 +282,7 @@ def answer(connections: Any, number: int, code: int, source: Any, at: int, size:
 
 
 @kernel
-def take_answers(server: Any, connections: Any, ring: Any) -> None:
+def take_answers(server: Server, connections: Connections, ring: PythonRing) -> None:
     """Pass on what Python answered; what finds no room waits for the next time."""
     server.state[0]["answers_wait"] = 0
     for slot in range(ANSWER_SLOTS):
@@ -276,7 +298,7 @@ def take_answers(server: Any, connections: Any, ring: Any) -> None:
 
 
 @kernel
-def pass_grpc(connections: Any, ring: Any, slot: int) -> int:
+def pass_grpc(connections: Connections, ring: PythonRing, slot: int) -> int:
     """An answer to a gRPC call. Returns 1: it is on its way, 0: it must wait, -1: nobody waits for it any more."""
     first = slot * ANSWER_NUMBERS
     number = answers.call_of(connections, int(ring.answers[first + 1]))
@@ -302,7 +324,7 @@ def pass_grpc(connections: Any, ring: Any, slot: int) -> int:
 
 
 @kernel
-def pass_http(connections: Any, ring: Any, slot: int, connection: int) -> int:
+def pass_http(connections: Connections, ring: PythonRing, slot: int, connection: int) -> int:
     """An answer to an HTTP/1.1 request. Returns as ``pass_grpc``."""
     first = slot * ANSWER_NUMBERS
     link = connections.links[connection]

@@ -4,12 +4,12 @@ import os
 import socket
 import struct
 import time
-from typing import Any
 
 import numpy as np
 
+from kvbench.jit.records import Table
 from kvbench.store.server.durations import Durations
-from kvbench.store.server.server_records import CONNECTED
+from kvbench.store.server.server_records import CONNECTED, Way
 
 EVERY_S = 5.0
 """Between two looks (etcd: 30 s)."""
@@ -22,7 +22,7 @@ RTT_AT = 68
 class RoundTrips:
     """A histogram for each other member, by its position."""
 
-    def __init__(self, ways: Any) -> None:
+    def __init__(self, ways: Table[Way]) -> None:
         """``ways``: WAY[MEMBERS_MAX], written by the loop."""
         self._ways = ways
         self._looked_s = time.monotonic() - EVERY_S

@@ -12,11 +12,12 @@ import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import BinaryIO
 
 import numpy as np
 
 from kvbench.jit import compile_for
+from kvbench.jit.records import Buffer
 from kvbench.store.keyspace import hash_kv, snapshot, snapshot_load
 from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, Store, new_store
 from kvbench.store.log import append, durability
@@ -136,7 +137,7 @@ class _Loading:
         self.left = np.zeros(0, np.uint8)
         snapshot_load.load_begin(store)
 
-    def take(self, buf: Any, at: int, end: int) -> int:
+    def take(self, buf: Buffer, at: int, end: int) -> int:
         """A frame's payload. Returns 0, or a negative code."""
         start = at - len(self.left)
         buf[start:at] = self.left

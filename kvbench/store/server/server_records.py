@@ -1,13 +1,14 @@
 """State of a member's server beside its connections: clock, requests that wait, ways to the other members."""
 
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Annotated, NamedTuple, TypedDict
 
 import numpy as np
 import numpy.typing as npt
 
 from kvbench.grpc_server.memory import reserve
 from kvbench.jit import bundle
+from kvbench.jit.records import Buffer, Int64, Numbers, Table, dtype_of, new_table
 from kvbench.net.net_records import ADDRESS_BYTES
 from kvbench.net.table import socket_address
 from kvbench.store.member.member_records import MEMBERS_MAX
@@ -23,24 +24,25 @@ DISK_TAG, PYTHON_TAG = 1 << 34, 1 << 35
 IDLE, CONNECTING, CONNECTED = 0, 1, 2
 """States of the way to another member."""
 
-WAY = np.dtype(
-    [
-        ("fd", np.int64),
-        ("state", np.int64),
-        ("mask", np.int64),
-        ("failures", np.int64),
-        ("retry_at_ns", np.int64),
-        ("begun_ns", np.int64),
-        ("address_bytes", np.int64),
-        ("bytes_sent", np.int64),
-        ("bytes_received", np.int64),  # on the connection that it made
-        ("lost", np.int64),  # connections that broke, or could not be made
-        ("proof", np.int64, (2,)),  # what this member's HELLO to it has to hold
-        ("expected", np.int64, (2,)),  # what its HELLO has to hold
-    ],
-    align=True,
-)
-"""The connection to another member, which this one only sends on."""
+
+class Way(TypedDict):
+    """The connection to another member, which this one only sends on."""
+
+    fd: Int64
+    state: Int64
+    mask: Int64
+    failures: Int64
+    retry_at_ns: Int64
+    begun_ns: Int64
+    address_bytes: Int64
+    bytes_sent: Int64
+    bytes_received: Int64  # on the connection that it made
+    lost: Int64  # connections that broke, or could not be made
+    proof: Annotated[Numbers, np.int64, 2]  # what this member's HELLO to it has to hold
+    expected: Annotated[Numbers, np.int64, 2]  # what its HELLO has to hold
+
+
+WAY = dtype_of(Way)
 
 
 class Figure(IntEnum):
@@ -96,54 +98,54 @@ class Figure(IntEnum):
 
 FIGURES = 64
 
-SERVER = np.dtype(
-    [
-        ("now_ns", np.int64),
-        ("tick_ns", np.int64),
-        ("tick_at_ns", np.int64),
-        ("progress_at_ns", np.int64),
-        ("progress_ns", np.int64),  # between two notifications of an idle watch that asked for them
-        ("listener", np.int64),
-        ("disk_fd", np.int64),
-        ("serving", np.int64),  # 1: clients are greeted
-        ("accepting", np.int64),  # 0: the listener is not watched, for lack of descriptors
-        ("busy_head", np.int64),
-        ("busy_tail", np.int64),
-        ("busy_bytes", np.int64),  # of the requests that wait
-        ("busy_rest_ns", np.int64),  # none of them is offered before
-        ("leaderless_ns", np.int64),  # since when there is no leader, or when streams were last ended for it; 0: never
-        ("stop_handle", np.int64),  # of the command to stop, which waits for clients to leave; 0: none
-        ("leave_by_ns", np.int64),  # when they are waited for no longer
-        ("more", np.int64),  # 1: the member has work left that waits for no event
-        ("watching", np.int64),  # 1: watchers are pending that had no turn yet
-        ("answers_wait", np.int64),  # 1: an answer of Python's waits for a window
-        ("turns", np.int64),
-        ("watch_events", np.int64),
-        ("area_bytes", np.int64),
-        ("area_link", np.int64, (MEMBERS_MAX,)),  # the connection that another member made, -1: none
-        ("area_start", np.int64, (MEMBERS_MAX,)),
-        ("area_end", np.int64, (MEMBERS_MAX,)),
-        ("trimmed_ns", np.int64),
-        ("strangers", np.int64),  # connections of what said it was a member, and was refused
-        ("stranger_code", np.int64),  # why the last one was: a PeerError
-    ],
-    align=True,
-)
+
+class ServerState(TypedDict):
+    now_ns: Int64
+    tick_ns: Int64
+    tick_at_ns: Int64
+    progress_at_ns: Int64
+    progress_ns: Int64  # between two notifications of an idle watch that asked for them
+    listener: Int64
+    disk_fd: Int64
+    serving: Int64  # 1: clients are greeted
+    accepting: Int64  # 0: the listener is not watched, for lack of descriptors
+    busy_head: Int64
+    busy_tail: Int64
+    busy_bytes: Int64  # of the requests that wait
+    busy_rest_ns: Int64  # none of them is offered before
+    leaderless_ns: Int64  # since when there is no leader, or when streams were last ended for it; 0: never
+    stop_handle: Int64  # of the command to stop, which waits for clients to leave; 0: none
+    leave_by_ns: Int64  # when they are waited for no longer
+    more: Int64  # 1: the member has work left that waits for no event
+    watching: Int64  # 1: watchers are pending that had no turn yet
+    answers_wait: Int64  # 1: an answer of Python's waits for a window
+    turns: Int64
+    watch_events: Int64
+    area_bytes: Int64
+    area_link: Annotated[Numbers, np.int64, MEMBERS_MAX]  # the connection that another member made, -1: none
+    area_start: Annotated[Numbers, np.int64, MEMBERS_MAX]
+    area_end: Annotated[Numbers, np.int64, MEMBERS_MAX]
+    trimmed_ns: Int64
+    strangers: Int64  # connections of what said it was a member, and was refused
+    stranger_code: Int64  # why the last one was: a PeerError
+
+
+SERVER = dtype_of(ServerState)
 
 
 @bundle
 class Server(NamedTuple):
     """A member's server."""
 
-    state: npt.NDArray[np.void]
-    """SERVER[1]"""
-    busy: npt.NDArray[np.int64]
+    state: Table[ServerState]
+    """One row"""
+    busy: Numbers
     """Requests that the member had no room for yet: a ring of BUSY_NUMBERS each"""
-    ways: npt.NDArray[np.void]
-    """WAY[MEMBERS_MAX]"""
-    addresses: npt.NDArray[np.uint8]
+    ways: Table[Way]
+    """MEMBERS_MAX rows"""
+    addresses: Buffer
     """uint8[MEMBERS_MAX * ADDRESS_BYTES]"""
-    areas: npt.NDArray[np.uint8]
+    areas: Buffer
     """uint8[MEMBERS_MAX * area_bytes]: what was read from each other member"""
     waiting: npt.NDArray[np.int32]
     """int32[3 * watchers]: watchers that wait for their stream's window: the next one, the one before (-1: none), and
@@ -152,9 +154,9 @@ class Server(NamedTuple):
     """int32[streams]: first one of the list, plus 1"""
     waiting_last: npt.NDArray[np.int32]
     """int32[streams]: last one of the list, where there is a first one"""
-    figures: npt.NDArray[np.int64]
+    figures: Numbers
     """int64[FIGURES]"""
-    stop: npt.NDArray[np.int64]
+    stop: Numbers
     """int64[1]: another thread asks the loop to end when it is not 0"""
 
 
@@ -174,13 +176,13 @@ def new_server(
 
     ``proofs``: by position, what HELLO has to hold when this member greets that one, and when that one greets this one.
     """
-    state = np.zeros(1, SERVER)
+    state = new_table(ServerState, 1)
     state["listener"], state["disk_fd"], state["tick_ns"] = listener, disk_fd, tick_ns
     state["progress_ns"] = int(progress_s * 1e9)
     state["accepting"] = 1
     state["area_link"] = -1
     state["area_bytes"] = max(2 * frame_bytes_max, 1 << 20)
-    ways = np.zeros(MEMBERS_MAX, WAY)
+    ways = new_table(Way, MEMBERS_MAX)
     ways["fd"] = -1
     flat = np.zeros(MEMBERS_MAX * ADDRESS_BYTES, np.uint8)
     for position, (host, port) in enumerate(addresses):

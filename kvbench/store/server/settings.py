@@ -18,6 +18,8 @@ class MemberSettings:
     addresses: tuple[tuple[str, int], ...]
     """Of all members, in the order in which every member is told them."""
     position: int = 0
+    dial_addresses: tuple[tuple[str, int], ...] = ()
+    """Where this member connects to each member, if not at ``addresses``: through a proxy, for example."""
     token: str = "kvbench"
     """Members of one cluster have the same; another one makes another cluster id. See ``secret``."""
     snapshots: int = SNAPSHOTS_BY_SIZE
@@ -59,5 +61,6 @@ class MemberSettings:
 def from_json(text: str) -> MemberSettings:
     """What ``to_json`` wrote."""
     fields = json.loads(text)
-    fields["addresses"] = tuple((host, port) for host, port in fields["addresses"])
+    for name in ("addresses", "dial_addresses"):
+        fields[name] = tuple((host, port) for host, port in fields[name])
     return MemberSettings(**fields)

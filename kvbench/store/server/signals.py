@@ -2,7 +2,6 @@
 
 import os
 import signal
-from typing import Any
 
 NUMBERS = (signal.SIGTERM, signal.SIGINT)
 
@@ -19,5 +18,5 @@ class Signals:
         for number in NUMBERS:
             signal.signal(number, self._take)
 
-    def _take(self, number: int, frame: Any) -> None:
+    def _take(self, number: int, frame: object) -> None:
         self.got = self.got or number

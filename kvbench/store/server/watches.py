@@ -4,13 +4,13 @@ A watcher that is taken from the store and finds its stream owed something waits
 owed any more, the list has its turn. So a slow reader costs nothing but its place.
 """
 
-from typing import Any
-
 from kvbench.grpc_server import answers, refusals
+from kvbench.grpc_server.grpc_records import Connections
 from kvbench.jit import kernel
 from kvbench.ops import store_errors
 from kvbench.store.keyspace import watch, watch_events, watchers
-from kvbench.store.keyspace.keyspace_records import StoreCode
+from kvbench.store.keyspace.keyspace_records import Store, StoreCode
+from kvbench.store.server.server_records import Server
 
 CONTROL_BYTES = 1024
 """Room for an answer to a request on a stream."""
@@ -32,7 +32,7 @@ NO_ROOM, TABLE_FULL = int(StoreCode.NO_ROOM), int(StoreCode.TABLE_FULL)
 
 
 @kernel
-def request(server: Any, connections: Any, store: Any, number: int, at: int, stop: int) -> None:
+def request(server: Server, connections: Connections, store: Store, number: int, at: int, stop: int) -> None:
     """A request on a Watch stream: create, cancel, progress."""
     call = connections.calls[number]
     if call["tag"] < 0:
@@ -61,14 +61,14 @@ def request(server: Any, connections: Any, store: Any, number: int, at: int, sto
 
 
 @kernel
-def refuse(connections: Any, number: int, refusal: int) -> None:
+def refuse(connections: Connections, number: int, refusal: int) -> None:
     """End a stream with a Refusal."""
     size = refusals.write_refusal(connections.state[0]["text"], refusal)
     answers.fail(connections, number, refusals.status_of(refusal), size)
 
 
 @kernel
-def forget(server: Any, connections: Any, store: Any, number: int) -> None:
+def forget(server: Server, connections: Connections, store: Store, number: int) -> None:
     """A stream is over: its watchers go."""
     call = connections.calls[number]
     stream = int(call["tag"])
@@ -81,7 +81,7 @@ def forget(server: Any, connections: Any, store: Any, number: int) -> None:
 
 
 @kernel
-def wait_for_window(server: Any, watcher: int, stream: int) -> None:
+def wait_for_window(server: Server, watcher: int, stream: int) -> None:
     """Put a watcher at the end of its stream's list."""
     count = len(server.waiting) // 3
     last = int(server.waiting_last[stream]) if server.waiting_first[stream] != 0 else -1
@@ -96,7 +96,7 @@ def wait_for_window(server: Any, watcher: int, stream: int) -> None:
 
 
 @kernel
-def unlink(server: Any, watcher: int) -> None:
+def unlink(server: Server, watcher: int) -> None:
     """Take a watcher out of the list that it is in, if it is in one."""
     count = len(server.waiting) // 3
     stream = int(server.waiting[2 * count + watcher]) - 1
@@ -115,7 +115,7 @@ def unlink(server: Any, watcher: int) -> None:
 
 
 @kernel
-def send_one(connections: Any, store: Any, number: int, watcher: int, before: int) -> int:
+def send_one(connections: Connections, store: Store, number: int, watcher: int, before: int) -> int:
     """One response of a watcher, or a fragment behind others of ``before`` bytes.
 
     Returns its bytes, 0: it has none, or -1: no memory for it now.
@@ -144,7 +144,7 @@ def send_one(connections: Any, store: Any, number: int, watcher: int, before: in
 
 
 @kernel
-def send_response(server: Any, connections: Any, store: Any, number: int, watcher: int) -> int:
+def send_response(server: Server, connections: Connections, store: Store, number: int, watcher: int) -> int:
     """One response of a watcher, with all its fragments. Returns as ``send_one``.
 
     Where memory does not suffice for all of them, the call ends: its client then begins behind the last whole response.
@@ -163,7 +163,7 @@ def send_response(server: Any, connections: Any, store: Any, number: int, watche
 
 
 @kernel
-def serve(server: Any, connections: Any, store: Any, watcher: int) -> int:
+def serve(server: Server, connections: Connections, store: Store, watcher: int) -> int:
     """Send what a watcher has, as long as its stream takes it. Returns how many responses, -1: no memory for one now.
 
     Then the watcher is the store's again, and will be named once more.
@@ -196,7 +196,7 @@ def serve(server: Any, connections: Any, store: Any, watcher: int) -> int:
 
 
 @kernel
-def serve_pending(server: Any, connections: Any, store: Any, most: int) -> int:
+def serve_pending(server: Server, connections: Connections, store: Store, most: int) -> int:
     """Give up to ``most`` watchers that have something their turn. Returns 1 when there may be more, else 0.
 
     Those that there was no memory for have another turn later: not at once, when nothing can have changed.
@@ -213,7 +213,7 @@ def serve_pending(server: Any, connections: Any, store: Any, most: int) -> int:
 
 
 @kernel
-def serve_writable(server: Any, connections: Any, store: Any, number: int) -> None:
+def serve_writable(server: Server, connections: Connections, store: Store, number: int) -> None:
     """Nothing is owed a stream any more: the watchers that waited for that have their turn."""
     call = connections.calls[number]
     stream = int(call["tag"])
@@ -234,7 +234,7 @@ def serve_writable(server: Any, connections: Any, store: Any, number: int) -> No
 
 
 @kernel
-def notify_progress(server: Any, connections: Any, store: Any) -> None:
+def notify_progress(server: Server, connections: Connections, store: Store) -> None:
     """Tell every idle watcher that asked for it how far the store is."""
     for watcher in range(len(store.watchers)):
         if watcher >= store.state[0]["watcher_top"]:

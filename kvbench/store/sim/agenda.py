@@ -1,34 +1,33 @@
 """What happens when: a heap of events by time, and the run's random numbers."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.rt.rng import mix
+from kvbench.store.sim.sim_records import World, WorldState
 
 AGENDA_FULL = -1
 
 
 @kernel
-def draw(state: Any, most: int) -> int:
+def draw(state: WorldState, most: int) -> int:
     """The run's next random number, 0 to ``most`` - 1. ``state`` is the world's record; ``most`` at least 1."""
     state["draws"] += 1
     return int((mix(int(state["seed"]), int(state["draws"])) >> 1 & 0x3FFFFFFFFFFFFFFF) % most)
 
 
 @kernel
-def chance(state: Any, per_mille: int) -> bool:
+def chance(state: WorldState, per_mille: int) -> bool:
     """True ``per_mille`` times in a thousand."""
     return draw(state, 1000) < per_mille
 
 
 @kernel
-def trace(state: Any, what: int, detail: int) -> None:
+def trace(state: WorldState, what: int, detail: int) -> None:
     """Take note that something happened: the run's hash covers it and its place in the order of things."""
     state["trace"] = mix(int(state["trace"]) ^ int(detail), int(what))
 
 
 @kernel
-def earlier(world: Any, left: int, right: int) -> bool:
+def earlier(world: World, left: int, right: int) -> bool:
     """Whether the event in slot ``left`` comes before that in ``right``: by time, then in the order of scheduling."""
     if world.events[left]["at_ns"] != world.events[right]["at_ns"]:
         return bool(world.events[left]["at_ns"] < world.events[right]["at_ns"])
@@ -36,7 +35,7 @@ def earlier(world: Any, left: int, right: int) -> bool:
 
 
 @kernel
-def schedule(world: Any, at_ns: int, kind: int, who: int, a: int, b: int) -> int:
+def schedule(world: World, at_ns: int, kind: int, who: int, a: int, b: int) -> int:
     """Have something happen at ``at_ns``. Returns 0, or AGENDA_FULL."""
     state = world.state[0]
     count = int(state["scheduled"])
@@ -57,7 +56,7 @@ def schedule(world: Any, at_ns: int, kind: int, who: int, a: int, b: int) -> int
 
 
 @kernel
-def take_next(world: Any) -> int:
+def take_next(world: World) -> int:
     """Take the next event out. Returns its slot, whose record stays as it is until something is scheduled, or -1."""
     state = world.state[0]
     count = int(state["scheduled"])

@@ -1,12 +1,11 @@
 """A member is kept away until the others have compacted what it lacks, and what happens while it gets a snapshot."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.store.member.state import MemberState
 from kvbench.store.sim import nemesis
 from kvbench.store.sim.agenda import chance, draw, schedule
 from kvbench.store.sim.crashing import crash
-from kvbench.store.sim.sim_records import LOADING, Happening, Met
+from kvbench.store.sim.sim_records import LOADING, Happening, Met, World
 
 RESTART, LOOK_AWAY, ROOM = int(Happening.RESTART), int(Happening.LOOK_AWAY), int(Happening.ROOM)
 STRIKE_INSTALL = int(Happening.STRIKE_INSTALL)
@@ -17,7 +16,7 @@ AWAY_NS_MAX = 8 * S
 
 
 @kernel
-def send_away(world: Any, who: int) -> None:
+def send_away(world: World, who: int) -> None:
     """Cut a member off, have it pause, or have it crash; the others can reach each other."""
     state, own = world.state[0], world.members[who]
     nemesis.mend(state)
@@ -33,7 +32,7 @@ def send_away(world: Any, who: int) -> None:
 
 
 @kernel
-def bring_back(world: Any) -> None:
+def bring_back(world: World) -> None:
     """Nobody is kept away any more."""
     state = world.state[0]
     who = int(state["away"])
@@ -47,7 +46,7 @@ def bring_back(world: Any) -> None:
 
 
 @kernel
-def look(world: Any, since_ns: int) -> None:
+def look(world: World, since_ns: int) -> None:
     """Bring the member back that has been away since then, if it has missed enough; else look again soon."""
     state = world.state[0]
     who, leader, now = int(state["away"]), int(state["leader"]), int(state["now_ns"])
@@ -64,7 +63,7 @@ def look(world: Any, since_ns: int) -> None:
 
 
 @kernel
-def note_receiving(world: Any, member: Any, who: int) -> int:
+def note_receiving(world: World, member: MemberState, who: int) -> int:
     """Take note of what a member has of a snapshot; one that begins to receive may be struck. 0, or AGENDA_FULL."""
     state, own, raft = world.state[0], world.members[who], member.raft.state[0]
     stage = int(member.state[0]["receive_stage"])
@@ -86,7 +85,7 @@ def note_receiving(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def strike_install(world: Any, who: int) -> None:
+def strike_install(world: World, who: int) -> None:
     """A member that receives a snapshot: it crashes, its leader crashes or is cut off, or its disk is full."""
     state = world.state[0]
     if state["healed"] == 1 or world.members[who]["receiving"] == 0:

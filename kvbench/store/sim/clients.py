@@ -6,13 +6,13 @@ go when it is not.
 """
 
 from enum import IntEnum
-from typing import Any
 
 from kvbench.jit import kernel
-from kvbench.ops.history import ABSENT, CAS, DELETE, FAILED, NEVER, OK, READ, UNKNOWN, WRITE
+from kvbench.jit.records import Buffer
+from kvbench.ops.history import ABSENT, CAS, DELETE, FAILED, NEVER, OK, READ, UNKNOWN, WRITE, HistoryRow
 from kvbench.rt.buffer import fill, load_le64, store_le64
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.sim_records import Failure, Met
+from kvbench.store.sim.sim_records import Client, Failure, Met, World
 from kvbench.wire import etcd_methods, etcd_requests, etcd_responses
 from kvbench.wire.protobuf import COUNTS, ENDS, STARTS, read_message, write_length, write_varint_field
 
@@ -49,7 +49,7 @@ TTL_S = 3
 
 
 @kernel
-def write_key(world: Any, letter: int, number: int) -> None:
+def write_key(world: World, letter: int, number: int) -> None:
     """A key: the letter k for registers, l for keys with leases, and two digits."""
     world.scratch[KEY_AT] = letter
     world.scratch[KEY_AT + 1] = 48 + number // 10
@@ -57,7 +57,7 @@ def write_key(world: Any, letter: int, number: int) -> None:
 
 
 @kernel
-def write_value(world: Any, value: int) -> int:
+def write_value(world: World, value: int) -> int:
     """A value that holds a number, of random length. Returns its length."""
     size = 8 + draw(world.state[0], VALUE_BYTES_MAX - 8)
     fill(world.scratch, VALUE_AT, size, int(value) & 255)
@@ -66,7 +66,7 @@ def write_value(world: Any, value: int) -> int:
 
 
 @kernel
-def choose(world: Any, client: Any) -> int:
+def choose(world: World, client: Client) -> int:
     """What a client does next: a Wish."""
     state = world.state[0]
     options = state["options"]
@@ -85,7 +85,7 @@ def choose(world: Any, client: Any) -> int:
 
 
 @kernel
-def next_with_lease(world: Any, client: Any) -> int:
+def next_with_lease(world: World, client: Client) -> int:
     """The course of a lease: granted, attached, kept and looked at for a while, then revoked or left to expire."""
     stage = int(client["lease_stage"])
     if stage == 1:
@@ -116,7 +116,7 @@ def method_of(wish: int) -> int:
 
 
 @kernel
-def new_row(world: Any, number: int, wish: int) -> int:
+def new_row(world: World, number: int, wish: int) -> int:
     """The history's record of a register's operation that begins now."""
     state, client = world.state[0], world.clients[number]
     row = int(state["operations"])
@@ -137,7 +137,7 @@ def new_row(world: Any, number: int, wish: int) -> int:
 
 
 @kernel
-def write_request(world: Any, client: Any, number: int, wish: int, row: int) -> int:
+def write_request(world: World, client: Client, number: int, wish: int, row: int) -> int:
     """The request of an operation, in ``world.scratch`` from REQUEST_AT on. Returns where it ends."""
     buf, to, lease = world.scratch, REQUEST_AT, int(client["lease_id"])
     write_key(world, 108 if wish >= GRANT else 107, number if wish >= GRANT else int(client["key"]))
@@ -160,7 +160,7 @@ def write_request(world: Any, client: Any, number: int, wish: int, row: int) -> 
 
 
 @kernel
-def write_compare(world: Any, client: Any, row: int) -> int:
+def write_compare(world: World, client: Client, row: int) -> int:
     """A transaction: if the key's value is the one seen last, put, else get. Returns where it ends."""
     buf, to = world.scratch, REQUEST_AT
     entry = world.history[row]
@@ -183,7 +183,7 @@ def write_compare(world: Any, client: Any, row: int) -> int:
 
 
 @kernel
-def begin_operation(world: Any, number: int, who: int) -> int:
+def begin_operation(world: World, number: int, who: int) -> int:
     """A client's next operation, asked of ``member``. Returns where its request ends; ``client`` says the method."""
     state, client = world.state[0], world.clients[number]
     wish = choose(world, client)
@@ -201,7 +201,7 @@ def begin_operation(world: Any, number: int, who: int) -> int:
 
 
 @kernel
-def take_back(world: Any, number: int) -> None:
+def take_back(world: World, number: int) -> None:
     """The member was too busy to take the operation: it never was."""
     client = world.clients[number]
     if client["row"] >= 0:
@@ -210,7 +210,7 @@ def take_back(world: Any, number: int) -> None:
 
 
 @kernel
-def end_unknown(world: Any, number: int) -> None:
+def end_unknown(world: World, number: int) -> None:
     """No answer, or one that does not say: the operation may have had its effect."""
     state, client = world.state[0], world.clients[number]
     state["met"][UNKNOWN_OUTCOME] += 1
@@ -220,7 +220,7 @@ def end_unknown(world: Any, number: int) -> None:
 
 
 @kernel
-def end_refused(world: Any, number: int) -> None:
+def end_refused(world: World, number: int) -> None:
     """A definite no: the operation had no effect."""
     client = world.clients[number]
     if client["row"] >= 0:
@@ -231,7 +231,7 @@ def end_refused(world: Any, number: int) -> None:
 
 
 @kernel
-def read_found(world: Any, buf: Any, client: Any) -> int:
+def read_found(world: World, buf: Buffer, client: Client) -> int:
     """What the RangeResponse in ``world.fields`` found: its key's value, seen by the client. Returns 0 or an error."""
     fields = world.fields
     client["found_value"], client["found_revision"], client["found_bytes"] = ABSENT, 0, 0
@@ -249,7 +249,7 @@ def read_found(world: Any, buf: Any, client: Any) -> int:
 
 
 @kernel
-def open_compare(world: Any, buf: Any) -> int:
+def open_compare(world: World, buf: Buffer) -> int:
     """A TxnResponse was read: go on to the RangeResponse of its failure branch. Returns 0 or an error."""
     fields = world.fields
     start, end = int(fields[STARTS + 3]), int(fields[ENDS + 3])
@@ -260,7 +260,7 @@ def open_compare(world: Any, buf: Any) -> int:
 
 
 @kernel
-def record_answer(world: Any, client: Any, buf: Any, entry: Any) -> int:
+def record_answer(world: World, client: Client, buf: Buffer, entry: HistoryRow) -> int:
     """Complete the history's record of an operation on a register from its response. Returns 0 or an error."""
     fields, wish = world.fields, int(client["wish"])
     entry["seen"], entry["returned"], entry["revision"] = OK, world.state[0]["now_ns"], client["revision"]
@@ -282,7 +282,7 @@ def record_answer(world: Any, client: Any, buf: Any, entry: Any) -> int:
 
 
 @kernel
-def record_lease(world: Any, client: Any, buf: Any) -> int:
+def record_lease(world: World, client: Client, buf: Buffer) -> int:
     """What an answer means for the client's lease. Returns 0, BAD_ANSWER or LEASE_LOST."""
     fields, wish, now = world.fields, int(client["wish"]), int(world.state[0]["now_ns"])
     if wish == GRANT:
@@ -306,7 +306,7 @@ def record_lease(world: Any, client: Any, buf: Any) -> int:
 
 
 @kernel
-def end_answered(world: Any, number: int, buf: Any, at: int, end: int) -> int:
+def end_answered(world: World, number: int, buf: Buffer, at: int, end: int) -> int:
     """A response ``buf[at:end]`` came. Returns 0, or a Failure: it cannot be right."""
     client, fields = world.clients[number], world.fields
     wish = int(client["wish"])

@@ -1,12 +1,10 @@
 """A member crashes: what its disk had not synced is lost, kept or torn, and a bit of its log may be flipped."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.member.member_records import QUEUES
 from kvbench.store.sim import disk
 from kvbench.store.sim.agenda import draw, schedule
-from kvbench.store.sim.sim_records import SLOT_BYTES, SLOTS, Happening, Met
+from kvbench.store.sim.sim_records import SLOT_BYTES, SLOTS, Happening, Met, World
 
 RESTART, LINK = int(Happening.RESTART), int(Happening.LINK)
 CRASHED, LOST, FLIPPED = int(Met.CRASH), int(Met.UNSYNCED_LOSS), int(Met.BIT_FLIP)
@@ -15,7 +13,7 @@ MS = 1_000_000
 
 
 @kernel
-def crash(world: Any, who: int, away_ns: int) -> None:
+def crash(world: World, who: int, away_ns: int) -> None:
     """A member is gone at once, and what its disk did not sync with it.
 
     It starts again after about ``away_ns``; negative: when somebody has it start.
@@ -45,7 +43,7 @@ def crash(world: Any, who: int, away_ns: int) -> None:
 
 
 @kernel
-def flip_bit(world: Any, who: int) -> None:
+def flip_bit(world: World, who: int) -> None:
     """Flip a bit in one of a crashed member's segments."""
     state = world.state[0]
     first = draw(state, SLOTS)

@@ -5,12 +5,11 @@ one. A crash decides for each dirty sector whether it had reached the disk, so w
 kept or torn in any combination. Making, renaming and removing files are each whole or not at all.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, fill
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.sim_records import SECTOR_BYTES, SLOT_BYTES, SLOTS
+from kvbench.store.sim.sim_records import SECTOR_BYTES, SLOT_BYTES, SLOTS, World
 
 NO_FILE = -2
 """ENOENT"""
@@ -19,7 +18,7 @@ NO_SPACE = -28
 
 
 @kernel
-def find(world: Any, who: int, kind: int, number: int) -> int:
+def find(world: World, who: int, kind: int, number: int) -> int:
     """The slot of a member's file, or NO_FILE."""
     for slot in range(who * SLOTS, (who + 1) * SLOTS):
         if world.files[slot]["kind"] == kind and world.files[slot]["number"] == number:
@@ -28,7 +27,7 @@ def find(world: Any, who: int, kind: int, number: int) -> int:
 
 
 @kernel
-def create(world: Any, who: int, kind: int, number: int, size: int) -> int:
+def create(world: World, who: int, kind: int, number: int, size: int) -> int:
     """Make a file of ``size`` zeros, in place of one of that name. Returns its slot, or NO_SPACE."""
     slot = find(world, who, kind, number)
     if slot < 0:
@@ -44,14 +43,14 @@ def create(world: Any, who: int, kind: int, number: int, size: int) -> int:
 
 
 @kernel
-def remove(world: Any, slot: int) -> None:
+def remove(world: World, slot: int) -> None:
     """Free a file's slot."""
     world.files[slot]["kind"] = 0
     world.files[slot]["number"] = 0
 
 
 @kernel
-def rename(world: Any, who: int, slot: int, kind: int, number: int) -> None:
+def rename(world: World, who: int, slot: int, kind: int, number: int) -> None:
     """Give a file another name, in place of the one that has it."""
     other = find(world, who, kind, number)
     if other >= 0 and other != slot:
@@ -61,7 +60,7 @@ def rename(world: Any, who: int, slot: int, kind: int, number: int) -> None:
 
 
 @kernel
-def write(world: Any, slot: int, offset: int, source: Any, at: int, size: int) -> int:
+def write(world: World, slot: int, offset: int, source: Buffer, at: int, size: int) -> int:
     """Change the current image. Returns 0, or NO_SPACE beyond a slot's room."""
     if offset + size > SLOT_BYTES:
         return NO_SPACE
@@ -74,7 +73,7 @@ def write(world: Any, slot: int, offset: int, source: Any, at: int, size: int) -
 
 
 @kernel
-def read(world: Any, slot: int, offset: int, target: Any, at: int, size: int) -> int:
+def read(world: World, slot: int, offset: int, target: Buffer, at: int, size: int) -> int:
     """Read up to ``size`` bytes from ``offset`` on. Returns how many there were."""
     there = max(min(size, int(world.files[slot]["bytes"]) - offset), 0)
     copy(target, at, world.current, slot * SLOT_BYTES + offset, there)
@@ -82,7 +81,7 @@ def read(world: Any, slot: int, offset: int, target: Any, at: int, size: int) ->
 
 
 @kernel
-def settle(world: Any, slot: int, sector: int, kept: bool) -> None:
+def settle(world: World, slot: int, sector: int, kept: bool) -> None:
     """A dirty sector reached the disk, or did not."""
     at = slot * SLOT_BYTES + sector * SECTOR_BYTES
     if kept:
@@ -93,7 +92,7 @@ def settle(world: Any, slot: int, sector: int, kept: bool) -> None:
 
 
 @kernel
-def sync(world: Any, slot: int) -> None:
+def sync(world: World, slot: int) -> None:
     """Make what was written to a file durable."""
     first = slot * (SLOT_BYTES // SECTOR_BYTES)
     for sector in range(SLOT_BYTES // SECTOR_BYTES):
@@ -103,7 +102,7 @@ def sync(world: Any, slot: int) -> None:
 
 
 @kernel
-def lose_unsynced(world: Any, slot: int) -> int:
+def lose_unsynced(world: World, slot: int) -> int:
     """What a crash does to a file: its dirty sectors all lost, all kept, kept up to one, or each by chance.
 
     Returns how many were lost. The file is as long as before the writes that were lost, or as after them.
@@ -125,7 +124,7 @@ def lose_unsynced(world: Any, slot: int) -> int:
 
 
 @kernel
-def crash(world: Any, who: int) -> int:
+def crash(world: World, who: int) -> int:
     """The power goes: what was not synced is lost, kept or torn. Returns how many sectors were lost."""
     lost = 0
     for slot in range(who * SLOTS, (who + 1) * SLOTS):
@@ -135,7 +134,7 @@ def crash(world: Any, who: int) -> int:
 
 
 @kernel
-def flip_bit(world: Any, slot: int, most: int) -> int:
+def flip_bit(world: World, slot: int, most: int) -> int:
     """Flip a bit among the first ``most`` bytes of a file that are not all zero. Returns the byte's offset, or -1."""
     base = slot * SLOT_BYTES
     last = most - 1

@@ -1,14 +1,13 @@
 """One event after another: the simulation's loop."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.store.member import compiled_step
+from kvbench.store.member.state import MemberState
 from kvbench.store.sim import away, clients, nemesis, network, watching
 from kvbench.store.sim.agenda import chance, draw, schedule, take_next, trace
 from kvbench.store.sim.crashing import crash
 from kvbench.store.sim.outputs import finish_command, schedule_next, settle_outputs
-from kvbench.store.sim.sim_records import PACKET_BYTES, Failure, Happening, Met
+from kvbench.store.sim.sim_records import PACKET_BYTES, Event, Failure, Happening, Met, World, WorldState
 
 TICK, PACKET, DISK, CLIENT = int(Happening.TICK), int(Happening.PACKET), int(Happening.DISK), int(Happening.CLIENT)
 FAULT, ROOM, RESTART = int(Happening.FAULT), int(Happening.ROOM), int(Happening.RESTART)
@@ -37,13 +36,13 @@ FAILED = 3
 
 
 @kernel
-def local_ns(world: Any, who: int) -> int:
+def local_ns(world: World, who: int) -> int:
     """A member's clock."""
     return int(world.state[0]["now_ns"]) + int(world.members[who]["clock_ns"])
 
 
 @kernel
-def ask(world: Any, member: Any, one: int, who: int, now: int) -> int:
+def ask(world: World, member: MemberState, one: int, who: int, now: int) -> int:
     """A client begins an operation at a member. Returns 0, or WORLD_FULL."""
     state, client = world.state[0], world.clients[one]
     if state["operations"] == len(world.history):
@@ -64,7 +63,7 @@ def ask(world: Any, member: Any, one: int, who: int, now: int) -> int:
 
 
 @kernel
-def handle(world: Any, member: Any, event: Any, who: int) -> int:
+def handle(world: World, member: MemberState, event: Event, who: int) -> int:
     """An event that happens to a member that is up. Returns 0, or a Failure."""
     kind, a, b, now = int(event["kind"]), int(event["a"]), int(event["b"]), local_ns(world, who)
     result = 0
@@ -95,7 +94,7 @@ def handle(world: Any, member: Any, event: Any, who: int) -> int:
 
 
 @kernel
-def any_member(world: Any) -> int:
+def any_member(world: World) -> int:
     """A member that is up, or -1; seldom the one that is kept away, where all would have to wait."""
     state = world.state[0]
     members = int(state["options"]["members"])
@@ -110,7 +109,7 @@ def any_member(world: Any) -> int:
 
 
 @kernel
-def strike(world: Any) -> None:
+def strike(world: World) -> None:
     """The next adversity."""
     state = world.state[0]
     kind, who = nemesis.next_adversity(state), draw(state, int(state["options"]["members"]))
@@ -148,7 +147,7 @@ def strike(world: Any) -> None:
 
 
 @kernel
-def heal(world: Any) -> None:
+def heal(world: World) -> None:
     """No more adversities: the ways work, pauses end, disks have room, who is down starts soon."""
     state = world.state[0]
     state["healed"] = 1
@@ -164,7 +163,7 @@ def heal(world: Any) -> None:
 
 
 @kernel
-def happen(world: Any, event: Any) -> int:
+def happen(world: World, event: Event) -> int:
     """An event that is no member's. Returns GO_ON, or START_MEMBER."""
     state = world.state[0]
     kind, who = int(event["kind"]), int(event["member"])
@@ -198,7 +197,7 @@ def happen(world: Any, event: Any) -> int:
 
 
 @kernel
-def started(world: Any, who: int) -> None:
+def started(world: World, who: int) -> None:
     """A member was made from its disk: its clock ticks, and members learn of each other."""
     state, own = world.state[0], world.members[who]
     own["up"] = 1
@@ -214,7 +213,7 @@ def started(world: Any, who: int) -> None:
 
 
 @kernel
-def member_of(world: Any, event: Any) -> int:
+def member_of(world: World, event: Event) -> int:
     """Which member an event happens to: one that is up and at work; -1: none any more; -2: later, see ``postpone``."""
     kind = int(event["kind"])
     who = int(event["member"])
@@ -236,14 +235,14 @@ def member_of(world: Any, event: Any) -> int:
 
 
 @kernel
-def postpone(world: Any, event: Any, at_ns: int) -> int:
+def postpone(world: World, event: Event, at_ns: int) -> int:
     """Have an event later. Returns what ``schedule`` does."""
     kind, who, a, b = int(event["kind"]), int(event["member"]), int(event["a"]), int(event["b"])
     return schedule(world, at_ns, kind, who, a, b)
 
 
 @kernel
-def is_alarmed(world: Any) -> bool:
+def is_alarmed(world: World) -> bool:
     """Whether a member is down or knows of an alarm. Where a disk was damaged, its member may never come to lift it."""
     state = world.state[0]
     for who in range(int(state["options"]["members"])):
@@ -254,7 +253,7 @@ def is_alarmed(world: Any) -> bool:
 
 
 @kernel
-def is_quiet(world: Any) -> bool:
+def is_quiet(world: World) -> bool:
     """Whether the healed world has given its clients all they want, and what expires had time to expire."""
     state = world.state[0]
     if state["healed"] == 0:
@@ -271,14 +270,14 @@ def is_quiet(world: Any) -> bool:
 
 
 @kernel
-def fail(state: Any, failure: int, who: int) -> int:
+def fail(state: WorldState, failure: int, who: int) -> int:
     """The run proved something wrong. Returns FAILED."""
     state["failure"], state["failure_member"] = failure, who
     return FAILED
 
 
 @kernel
-def run(world: Any, n0: Any, n1: Any, n2: Any, n3: Any, n4: Any) -> int:
+def run(world: World, n0: MemberState, n1: MemberState, n2: MemberState, n3: MemberState, n4: MemberState) -> int:
     """Let things happen until there is something for the caller to do: DONE, START_MEMBER or FAILED."""
     state = world.state[0]
     while True:
@@ -328,7 +327,7 @@ def run(world: Any, n0: Any, n1: Any, n2: Any, n3: Any, n4: Any) -> int:
 
 
 @kernel
-def begin(world: Any, seed: int) -> None:
+def begin(world: World, seed: int) -> None:
     """Choose the options of a seed, and have every member and client of an empty world begin soon."""
     state = world.state[0]
     for slot in range(len(world.events)):

@@ -1,12 +1,11 @@
 """What goes wrong, when: the options that a seed chooses, and one adversity after another until the world heals."""
 
 from enum import IntEnum
-from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.store.member.member_records import MEMBERS_MAX
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.sim_records import WATCHERS_MAX, Met
+from kvbench.store.sim.sim_records import WATCHERS_MAX, Met, Options, WorldState
 
 MS = 1_000_000
 S = 1_000_000_000
@@ -43,7 +42,7 @@ PARTITIONED, CUT_ONE_WAY = int(Met.PARTITION), int(Met.ONE_WAY_PARTITION)
 
 
 @kernel
-def choose_options(state: Any) -> None:
+def choose_options(state: WorldState) -> None:
     """Fill in the run's options from its seed."""
     options = state["options"]
     dice = draw(state, 10)
@@ -85,7 +84,7 @@ def choose_options(state: Any) -> None:
 
 
 @kernel
-def favour_usurpers(state: Any, options: Any) -> None:
+def favour_usurpers(state: WorldState, options: Options) -> None:
     """Three members, elections soon, entries one by one: logs then end in terms that others have never heard of."""
     options["members"] = 3
     options["election_ticks"] = 20 + draw(state, 20)
@@ -96,7 +95,7 @@ def favour_usurpers(state: Any, options: Any) -> None:
 
 
 @kernel
-def favour_absence(state: Any, options: Any) -> None:
+def favour_absence(state: WorldState, options: Options) -> None:
     """Small segments, few of them kept, and snapshots often: a member that is away for a while needs one."""
     options["aways"] = 6
     options["snapshot_every"] = 10 + draw(state, 40)
@@ -109,7 +108,7 @@ def favour_absence(state: Any, options: Any) -> None:
 
 
 @kernel
-def next_adversity(state: Any) -> int:
+def next_adversity(state: WorldState) -> int:
     """Which fault comes next, by the options' weights: an Adversity."""
     options = state["options"]
     several = 1 if options["members"] > 1 else 0
@@ -141,7 +140,7 @@ def next_adversity(state: Any) -> int:
 
 
 @kernel
-def partition(state: Any) -> None:
+def partition(state: WorldState) -> None:
     """Split the members in two sides, neither empty, that do not hear of each other; earlier cuts are mended."""
     members = int(state["options"]["members"])
     mend(state)
@@ -154,7 +153,7 @@ def partition(state: Any) -> None:
 
 
 @kernel
-def cut_one_way(state: Any, one: int) -> None:
+def cut_one_way(state: WorldState, one: int) -> None:
     """Member ``one`` is heard by nobody, or hears nobody, or one way from it to another member is cut."""
     members = int(state["options"]["members"])
     mend(state)
@@ -168,7 +167,7 @@ def cut_one_way(state: Any, one: int) -> None:
 
 
 @kernel
-def isolate(state: Any, who: int) -> None:
+def isolate(state: WorldState, who: int) -> None:
     """Cut a member off from all others, and nobody else."""
     mend(state)
     for other in range(int(state["options"]["members"])):
@@ -179,14 +178,14 @@ def isolate(state: Any, who: int) -> None:
 
 
 @kernel
-def is_cut(state: Any, sender: int, to: int) -> bool:
+def is_cut(state: WorldState, sender: int, to: int) -> bool:
     """Whether nothing gets from a member to another."""
     is_away = state["away"] >= 0 and (state["away"] == sender or state["away"] == to)
     return bool(state["cut"][sender * MEMBERS_MAX + to] == 1 or (is_away and state["away_way"] == CUT_OFF))
 
 
 @kernel
-def mend(state: Any) -> None:
+def mend(state: WorldState) -> None:
     """Every way between members works."""
     for link in range(MEMBERS_MAX * MEMBERS_MAX):
         state["cut"][link] = 0

@@ -1,14 +1,13 @@
 """The simulated network: frames between members, each lost, late, twice, or out of order as the seed has it."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy
 from kvbench.store.member.member_records import MEMBERS_MAX
 from kvbench.store.raft.raft_records import READ_INDEX, READ_INDEX_ANSWER
 from kvbench.store.sim.agenda import AGENDA_FULL, chance, draw, schedule
 from kvbench.store.sim.nemesis import MS, is_cut
-from kvbench.store.sim.sim_records import ANSWER_BYTES, ANSWERS_KEPT, PACKET_BYTES, Happening, Met
+from kvbench.store.sim.sim_records import ANSWER_BYTES, ANSWERS_KEPT, PACKET_BYTES, Happening, Met, World
 from kvbench.wire import peer
 
 PACKET = int(Happening.PACKET)
@@ -19,7 +18,7 @@ CONTEXT = 10
 
 
 @kernel
-def delay_ns(world: Any) -> int:
+def delay_ns(world: World) -> int:
     """How long a message takes: half to twice the usual, or as a straggler up to 50 times that."""
     state = world.state[0]
     options = state["options"]
@@ -31,7 +30,7 @@ def delay_ns(world: Any) -> int:
 
 
 @kernel
-def post(world: Any, sender: int, to: int, source: Any, at: int, size: int, after_ns: int) -> int:
+def post(world: World, sender: int, to: int, source: Buffer, at: int, size: int, after_ns: int) -> int:
     """One copy of a frame under way, which arrives ``after_ns`` from now. Returns 0, or AGENDA_FULL."""
     state = world.state[0]
     if state["packets_free"] == 0 or size > PACKET_BYTES:
@@ -46,13 +45,13 @@ def post(world: Any, sender: int, to: int, source: Any, at: int, size: int, afte
 
 
 @kernel
-def raft_kind(source: Any, at: int) -> int:
+def raft_kind(source: Buffer, at: int) -> int:
     """The kind of the ``raft`` message in a frame, 0 when it carries something else."""
     return peer.number(source, at, 0) if peer.kind_of(source, at) == peer.MESSAGE else 0
 
 
 @kernel
-def keep_answer(world: Any, sender: int, to: int, source: Any, at: int, size: int) -> None:
+def keep_answer(world: World, sender: int, to: int, source: Buffer, at: int, size: int) -> None:
     """Keep a copy of a READ_INDEX_ANSWER."""
     context = peer.number(source, at, CONTEXT)
     place = to * ANSWERS_KEPT + context % ANSWERS_KEPT
@@ -67,7 +66,7 @@ def keep_answer(world: Any, sender: int, to: int, source: Any, at: int, size: in
 
 
 @kernel
-def answer_again(world: Any, asker: int, context: int) -> int:
+def answer_again(world: World, asker: int, context: int) -> int:
     """A member asks with a number of an earlier life: the answer to that comes now. Returns 0, or AGENDA_FULL."""
     state = world.state[0]
     place = asker * ANSWERS_KEPT + context % ANSWERS_KEPT
@@ -81,7 +80,7 @@ def answer_again(world: Any, asker: int, context: int) -> int:
 
 
 @kernel
-def send(world: Any, sender: int, to: int, source: Any, at: int, size: int) -> int:
+def send(world: World, sender: int, to: int, source: Buffer, at: int, size: int) -> int:
     """A member's frame ``source[at : at + size]`` to another. Returns 0, or AGENDA_FULL."""
     state = world.state[0]
     options = state["options"]
@@ -108,7 +107,7 @@ def send(world: Any, sender: int, to: int, source: Any, at: int, size: int) -> i
 
 
 @kernel
-def release(world: Any, packet: int) -> None:
+def release(world: World, packet: int) -> None:
     """A packet arrived or is void: its room is free."""
     state = world.state[0]
     world.packets_free[state["packets_free"]] = packet
@@ -116,7 +115,7 @@ def release(world: Any, packet: int) -> None:
 
 
 @kernel
-def arrives(world: Any, packet: int, to: int) -> bool:
+def arrives(world: World, packet: int, to: int) -> bool:
     """Whether a packet gets through at the end of its way: its link may have been cut since. Counts reordering."""
     state, row = world.state[0], world.packets[packet]
     link = int(row["sender"]) * MEMBERS_MAX + to

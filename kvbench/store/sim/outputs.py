@@ -1,18 +1,17 @@
 """What a member asks of the world after each step: disk commands, messages, replies; and what it has applied."""
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import grpc_status
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.append import payload_of
 from kvbench.store.member import compiled_step
 from kvbench.store.member.codes import BUSY
-from kvbench.store.member.member_records import QUEUES, Buffer, DiskKind, File
+from kvbench.store.member.member_records import QUEUES, DiskBuffer, DiskCommand, DiskKind, File
+from kvbench.store.member.state import MemberState
 from kvbench.store.sim import clients, disk, network, watching
 from kvbench.store.sim.agenda import chance, draw, schedule, trace
 from kvbench.store.sim.away import note_receiving
-from kvbench.store.sim.sim_records import INDEXES_MAX, QUEUE_DEPTH, Failure, Happening, Met
+from kvbench.store.sim.sim_records import INDEXES_MAX, QUEUE_DEPTH, Failure, Happening, Met, World
 from kvbench.wire.peer import frame_size
 
 CLIENT, DISK, ISOLATE = int(Happening.CLIENT), int(Happening.DISK), int(Happening.ISOLATE)
@@ -22,7 +21,7 @@ READ_ACROSS_LEADERS, FULL_DISK, COMPACTION = int(Met.READ_ACROSS_LEADERS), int(M
 WRITE, SYNC, CREATE, RENAME = int(DiskKind.WRITE), int(DiskKind.SYNC), int(DiskKind.CREATE), int(DiskKind.RENAME)
 OWN_SNAPSHOT, FOREIGN_SNAPSHOT = int(File.OWN_SNAPSHOT), int(File.FOREIGN_SNAPSHOT)
 DELETE, READ = int(DiskKind.DELETE), int(DiskKind.READ)
-RING, MARK, PIECES, READING = int(Buffer.RING), int(Buffer.MARK), int(Buffer.PIECES), int(Buffer.READING)
+RING, MARK, PIECES = int(DiskBuffer.RING), int(DiskBuffer.MARK), int(DiskBuffer.PIECES)
 ELECTION, TRUNCATION, SNAPSHOT = int(Met.ELECTION), int(Met.TRUNCATION), int(Met.SNAPSHOT)
 SNAPSHOT_INSTALL, LEASE_EXPIRY, FORWARD = int(Met.SNAPSHOT_INSTALL), int(Met.LEASE_EXPIRY), int(Met.FORWARD)
 INSTALL_FULL_DISK = int(Met.INSTALL_FULL_DISK)
@@ -31,7 +30,7 @@ UNAVAILABLE = 14
 
 
 @kernel
-def take_commands(world: Any, member: Any, who: int) -> int:
+def take_commands(world: World, member: MemberState, who: int) -> int:
     """Put a member's new disk commands into their queues. Returns 0, or WORLD_FULL."""
     own = world.members[who]
     for number in range(member.state[0]["commands"]):
@@ -49,7 +48,7 @@ def take_commands(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def file_of(world: Any, who: int, command: Any) -> int:
+def file_of(world: World, who: int, command: DiskCommand) -> int:
     """The slot of the file that a command names, or NO_FILE. There is one part file of a kind, whatever its number."""
     kind = int(command["file"])
     is_part = kind == OWN_SNAPSHOT or kind == FOREIGN_SNAPSHOT
@@ -57,7 +56,7 @@ def file_of(world: Any, who: int, command: Any) -> int:
 
 
 @kernel
-def open_file(world: Any, who: int, command: Any) -> int:
+def open_file(world: World, who: int, command: DiskCommand) -> int:
     """The slot of the file that a WRITE changes, made if need be; a part file begins anew with offset 0.
 
     Negative: there is none, or the disk has no room for what it would grow by.
@@ -77,7 +76,7 @@ def open_file(world: Any, who: int, command: Any) -> int:
 
 
 @kernel
-def write_file(world: Any, member: Any, slot: int, command: Any) -> int:
+def write_file(world: World, member: MemberState, slot: int, command: DiskCommand) -> int:
     """The bytes of a WRITE, from the buffer that it names. Returns 0 or NO_SPACE."""
     offset, at, size = int(command["offset"]), int(command["at"]), int(command["bytes"])
     if command["buffer"] == RING:
@@ -88,7 +87,7 @@ def write_file(world: Any, member: Any, slot: int, command: Any) -> int:
 
 
 @kernel
-def start_command(world: Any, member: Any, who: int, queue: int) -> int:
+def start_command(world: World, member: MemberState, who: int, queue: int) -> int:
     """Begin the first command of a queue. A WRITE changes the file now, so a crash may find it done in part."""
     own = world.members[who]
     command = world.commands[(who * QUEUES + queue) * QUEUE_DEPTH + int(own["queue_head"][queue])]
@@ -102,7 +101,7 @@ def start_command(world: Any, member: Any, who: int, queue: int) -> int:
 
 
 @kernel
-def effect_of(world: Any, member: Any, who: int, command: Any) -> int:
+def effect_of(world: World, member: MemberState, who: int, command: DiskCommand) -> int:
     """Carry out a command, a WRITE's bytes aside. Returns what ``written`` is told: bytes read, 0, or -errno."""
     kind = int(command["kind"])
     slot = file_of(world, who, command)
@@ -131,7 +130,7 @@ def effect_of(world: Any, member: Any, who: int, command: Any) -> int:
 
 
 @kernel
-def finish_command(world: Any, member: Any, who: int, queue: int, now: int) -> int:
+def finish_command(world: World, member: MemberState, who: int, queue: int, now: int) -> int:
     """The first command of a queue is done: tell the member, begin the next. Returns 0, or WORLD_FULL."""
     own = world.members[who]
     command = world.commands[(who * QUEUES + queue) * QUEUE_DEPTH + int(own["queue_head"][queue])]
@@ -146,7 +145,7 @@ def finish_command(world: Any, member: Any, who: int, queue: int, now: int) -> i
 
 
 @kernel
-def take_messages(world: Any, member: Any, who: int) -> int:
+def take_messages(world: World, member: MemberState, who: int) -> int:
     """Send the frames in a member's outbox. Returns 0, or WORLD_FULL."""
     base_bytes = int(member.state[0]["outbox_bytes"])
     for to in range(int(member.state[0]["members"])):
@@ -163,7 +162,7 @@ def take_messages(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def take_replies(world: Any, member: Any, who: int) -> int:
+def take_replies(world: World, member: MemberState, who: int) -> int:
     """Hand a member's answers to the clients that wait for them. Returns 0, or a Failure."""
     state, result = world.state[0], 0
     for number in range(member.state[0]["replies"]):
@@ -197,14 +196,14 @@ def take_replies(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def schedule_next(world: Any, client: int) -> int:
+def schedule_next(world: World, client: int) -> int:
     """Have a client begin its next operation after a while."""
     state = world.state[0]
     return schedule(world, int(state["now_ns"]) + 1_000_000 + draw(state, 15_000_000), CLIENT, 0, client, 0)
 
 
 @kernel
-def compare_applied(world: Any, member: Any, who: int) -> int:
+def compare_applied(world: World, member: MemberState, who: int) -> int:
     """Compare what a member applied since the last time with what others applied there. Returns 0, or DIVERGED."""
     state, own = world.state[0], world.members[who]
     applied = int(member.state[0]["applied"])
@@ -224,7 +223,7 @@ def compare_applied(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def note(world: Any, who: int, met: int, count: int) -> None:
+def note(world: World, who: int, met: int, count: int) -> None:
     """Add to the world's ``met`` what a member's counter gained since it was last looked at."""
     own, state = world.members[who], world.state[0]
     state["met"][met] += count - own["noted"][met]
@@ -232,7 +231,7 @@ def note(world: Any, who: int, met: int, count: int) -> None:
 
 
 @kernel
-def take_statistics(world: Any, member: Any, who: int) -> None:
+def take_statistics(world: World, member: MemberState, who: int) -> None:
     """Take note of the mechanisms that a member's statistics count."""
     counted = member.statistics[0]
     world.members[who]["alarms"] = member.store.state[0]["alarms"]
@@ -247,7 +246,7 @@ def take_statistics(world: Any, member: Any, who: int) -> None:
 
 
 @kernel
-def note_leader(world: Any, member: Any, who: int) -> int:
+def note_leader(world: World, member: MemberState, who: int) -> int:
     """Take note of who leads; a new leader may be cut off soon. Returns what ``schedule`` does."""
     state = world.state[0]
     state["leader"] = who
@@ -263,7 +262,7 @@ def note_leader(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def note_vote(world: Any, member: Any, who: int) -> int:
+def note_vote(world: World, member: MemberState, who: int) -> int:
     """Take note of a vote for another; who gave it may crash soon. Returns what ``schedule`` does."""
     state, own, raft = world.state[0], world.members[who], member.raft.state[0]
     if raft["vote"] < 0 or raft["vote"] == who or raft["term"] <= own["voted_term"]:
@@ -276,7 +275,7 @@ def note_vote(world: Any, member: Any, who: int) -> int:
 
 
 @kernel
-def settle_outputs(world: Any, member: Any, who: int, now: int) -> int:
+def settle_outputs(world: World, member: MemberState, who: int, now: int) -> int:
     """Let a member go on until it waits, and carry out all that it asks for. Returns 0, or a Failure."""
     more = 1
     while more == 1:

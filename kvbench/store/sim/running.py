@@ -1,14 +1,15 @@
 """A run of one seed from beginning to verdict."""
 
 from dataclasses import dataclass, field
+from typing import cast
 
 import numpy as np
-import numpy.typing as npt
 
 from kvbench.check.linearizable import check_history
 from kvbench.check.revisions import check_revisions
 from kvbench.check.watches import check_watches
-from kvbench.ops.history import ABSENT, HISTORY, OK, READ
+from kvbench.jit.records import Table, new_table
+from kvbench.ops.history import ABSENT, OK, READ, HistoryRow
 from kvbench.store.keyspace.hash_kv import hash_begin, hash_some
 from kvbench.store.keyspace.reads import read
 from kvbench.store.member.state import MemberState, new_member
@@ -110,7 +111,7 @@ class Simulator:
             world.spans[span]["end"] = max(int(world.spans[span]["end"]), revision)
         return faults
 
-    def judge_watches(self, history: npt.NDArray[np.void]) -> list[str]:
+    def judge_watches(self, history: Table[HistoryRow]) -> list[str]:
         """What the watching clients prove wrong."""
         world, state = self.world, self.world.state[0]
         spans, watched = world.spans[: int(state["spans"])], world.watched[: int(state["watched"])]
@@ -129,7 +130,7 @@ class Simulator:
             return ABSENT, 0
         return int.from_bytes(response.kvs[0].value[:8], "little"), response.kvs[0].mod_revision
 
-    def complete_history(self) -> npt.NDArray[np.void]:
+    def complete_history(self) -> Table[HistoryRow]:
         """The clients' history with a read of every register from every member at the end."""
         world, state = self.world, self.world.state[0]
         rows = [world.history[: int(state["operations"])]]
@@ -138,15 +139,15 @@ class Simulator:
             if world.members[who]["up"] == 0:
                 continue
             for key in range(int(state["options"]["keys"])):
-                row = np.zeros(1, HISTORY)
+                row = new_table(HistoryRow, 1)
                 row["invoked"], row["returned"], row["key"], row["act"], row["seen"] = now, now + 1, key, READ, OK
                 row["value"], row["found_revision"] = self.final_read(member, key)
                 row["revision"], row["member"] = member.store.state[0]["revision"], who
                 rows.append(row)
-        return np.concatenate(rows)
+        return cast(Table[HistoryRow], np.concatenate(rows))
 
 
-def judge(history: npt.NDArray[np.void]) -> list[str]:
+def judge(history: Table[HistoryRow]) -> list[str]:
     """What a history proves wrong: by the store's own order, and by the search for any order."""
     by_revision = check_revisions(history)
     by_value, undecided = check_history(history, configurations=1 << 16)

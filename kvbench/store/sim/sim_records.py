@@ -1,14 +1,15 @@
 """Records of the simulated world, and the options that a seed chooses."""
 
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Annotated, NamedTuple, TypedDict
 
 import numpy as np
 import numpy.typing as npt
 
 from kvbench.jit import bundle
-from kvbench.ops.history import HISTORY, SPAN, WATCHED
-from kvbench.store.member.member_records import DISK_COMMAND, MEMBERS_MAX, QUEUES
+from kvbench.jit.records import Buffer, Int64, Numbers, Table, dtype_of, new_table
+from kvbench.ops.history import HistoryRow, Span, Watched
+from kvbench.store.member.member_records import MEMBERS_MAX, QUEUES, DiskCommand
 from kvbench.wire.protobuf import new_fields
 
 SECTOR_BYTES = 512
@@ -129,186 +130,189 @@ METS = len(Met)
 LOADING = 8
 """``receiving`` of a member whose store is being filled from the snapshot that it received."""
 
-OPTIONS = np.dtype(
-    [
-        ("members", np.int64),
-        ("clients", np.int64),
-        ("keys", np.int64),
-        ("loss_per_mille", np.int64),
-        ("duplicate_per_mille", np.int64),
-        ("delay_ns", np.int64),  # usual delay of a message
-        ("straggle_per_mille", np.int64),  # messages that take up to 50 times that
-        ("disk_ns", np.int64),  # usual time of a disk command
-        ("fault_gap_ns", np.int64),  # usual time between two adversities
-        ("faults_end_ns", np.int64),  # when the world heals
-        ("end_ns", np.int64),  # when the run is given up: no progress
-        ("partitions", np.int64),  # weights of the adversities
-        ("one_ways", np.int64),
-        ("pauses", np.int64),
-        ("crashes", np.int64),
-        ("all_crashes", np.int64),  # every member at once
-        ("full_disks", np.int64),
-        ("clock_steps", np.int64),
-        ("usurps", np.int64),  # 1: new leaders are often cut off soon
-        ("flips", np.int64),  # 1: a bit of one crashed member's log may be flipped
-        ("election_ticks", np.int64),
-        ("message_bytes", np.int64),  # most bytes of entries in a message; the least lets one entry in
-        ("snapshot_every", np.int64),
-        ("leases", np.int64),
-        ("compactions", np.int64),
-        ("segment_bytes", np.int64),
-        ("keep_bytes", np.int64),  # log behind a snapshot
-        ("aways", np.int64),  # weight: a member is kept away until the others have compacted what it lacks
-        ("old_answers", np.int64),  # 1: READ_INDEX_ANSWERs come again, or very late
-        ("watchers", np.int64),  # clients that watch
-    ],
-    align=True,
-)
 
-WORLD = np.dtype(
-    [
-        ("seed", np.int64),
-        ("draws", np.int64),
-        ("trace", np.int64),
-        ("order", np.int64),
-        ("scheduled", np.int64),
-        ("now_ns", np.int64),
-        ("healed", np.int64),  # 1: no more adversities
-        ("quiet_ns", np.int64),  # when the last client had all its answers, 0: not yet
-        ("packets_free", np.int64),
-        ("operations", np.int64),  # rows used of ``history``
-        ("values", np.int64),  # values written, counted
-        ("events", np.int64),
-        ("failure", np.int64),  # a Failure
-        ("failure_member", np.int64),
-        ("failure_index", np.int64),
-        ("damaged", np.int64),  # the member whose log was flipped, -1: none
-        ("leader", np.int64),  # the member that was last seen to lead
-        ("leader_term", np.int64),  # the highest in which one was
-        ("away", np.int64),  # the member that is kept away, -1: none
-        ("away_way", np.int64),  # faults.Way
-        ("away_ns", np.int64),  # since when
-        ("watched", np.int64),  # rows used of ``watched``
-        ("spans", np.int64),  # and of ``spans``
-        ("compacted", np.int64),  # the highest revision that a client asked to compact
-        ("options", OPTIONS),
-        ("met", np.int64, (METS,)),
-        ("sent_order", np.int64, (MEMBERS_MAX * MEMBERS_MAX,)),  # of each link, of the last packet delivered
-        ("cut", np.int64, (MEMBERS_MAX * MEMBERS_MAX,)),  # 1: the link loses everything
-    ],
-    align=True,
-)
+class Options(TypedDict):
+    members: Int64
+    clients: Int64
+    keys: Int64
+    loss_per_mille: Int64
+    duplicate_per_mille: Int64
+    delay_ns: Int64  # usual delay of a message
+    straggle_per_mille: Int64  # messages that take up to 50 times that
+    disk_ns: Int64  # usual time of a disk command
+    fault_gap_ns: Int64  # usual time between two adversities
+    faults_end_ns: Int64  # when the world heals
+    end_ns: Int64  # when the run is given up: no progress
+    partitions: Int64  # weights of the adversities
+    one_ways: Int64
+    pauses: Int64
+    crashes: Int64
+    all_crashes: Int64  # every member at once
+    full_disks: Int64
+    clock_steps: Int64
+    usurps: Int64  # 1: new leaders are often cut off soon
+    flips: Int64  # 1: a bit of one crashed member's log may be flipped
+    election_ticks: Int64
+    message_bytes: Int64  # most bytes of entries in a message; the least lets one entry in
+    snapshot_every: Int64
+    leases: Int64
+    compactions: Int64
+    segment_bytes: Int64
+    keep_bytes: Int64  # log behind a snapshot
+    aways: Int64  # weight: a member is kept away until the others have compacted what it lacks
+    old_answers: Int64  # 1: READ_INDEX_ANSWERs come again, or very late
+    watchers: Int64  # clients that watch
 
-EVENT = np.dtype(
-    [
-        ("at_ns", np.int64),
-        ("order", np.int64),
-        ("kind", np.int64),  # Happening
-        ("member", np.int64),
-        ("a", np.int64),
-        ("b", np.int64),
-    ],
-    align=True,
-)
 
-MEMBER = np.dtype(
-    [
-        ("up", np.int64),
-        ("resumes_ns", np.int64),  # it does nothing before
-        ("incarnation", np.int64),  # events of an earlier one are void
-        ("doomed", np.int64),  # 1: it crashes when its disk next has something done
-        ("clock_ns", np.int64),  # how far its clock is ahead of the world's
-        ("full", np.int64),  # 1: its disk has no room for new files
-        ("applied", np.int64),  # entries already compared with the world's
-        ("voted_term", np.int64),  # the last in which it was seen to vote for another
-        ("base_index", np.int64),  # what it has compacted, as of its last step
-        ("last_index", np.int64),  # the end of its log
-        ("receiving", np.int64),  # 0, or member.records.ReceiveStage, or LOADING
-        ("receive_term", np.int64),  # the term in which it began to receive
-        ("alarms", np.int64),  # that it knows of
-        ("noted", np.int64, (METS,)),  # what the world's ``met`` has of this incarnation's statistics
-        ("queue_head", np.int64, (QUEUES,)),
-        ("queue_count", np.int64, (QUEUES,)),
-    ],
-    align=True,
-)
+OPTIONS = dtype_of(Options)
 
-FILE = np.dtype(
-    [
-        ("kind", np.int64),  # member.records.File, 0: the slot is free
-        ("number", np.int64),
-        ("bytes", np.int64),  # its length
-        ("durable_bytes", np.int64),
-    ],
-    align=True,
-)
-"""A file of a simulated disk; its bytes lie in the slot of the same position."""
 
-PACKET = np.dtype(
-    [
-        ("sender", np.int64),
-        ("bytes", np.int64),
-        ("order", np.int64),
-        ("sent_ns", np.int64),
-        ("answer_term", np.int64),  # READ_INDEX_ANSWER: the highest term with a leader when it was sent; else 0
-    ],
-    align=True,
-)
+class WorldState(TypedDict):
+    seed: Int64
+    draws: Int64
+    trace: Int64
+    order: Int64
+    scheduled: Int64
+    now_ns: Int64
+    healed: Int64  # 1: no more adversities
+    quiet_ns: Int64  # when the last client had all its answers, 0: not yet
+    packets_free: Int64
+    operations: Int64  # rows used of ``history``
+    values: Int64  # values written, counted
+    events: Int64
+    failure: Int64  # a Failure
+    failure_member: Int64
+    failure_index: Int64
+    damaged: Int64  # the member whose log was flipped, -1: none
+    leader: Int64  # the member that was last seen to lead
+    leader_term: Int64  # the highest in which one was
+    away: Int64  # the member that is kept away, -1: none
+    away_way: Int64  # faults.Way
+    away_ns: Int64  # since when
+    watched: Int64  # rows used of ``watched``
+    spans: Int64  # and of ``spans``
+    compacted: Int64  # the highest revision that a client asked to compact
+    options: Options
+    met: Annotated[Numbers, np.int64, METS]
+    sent_order: Annotated[Numbers, np.int64, MEMBERS_MAX * MEMBERS_MAX]  # of each link, of the last packet delivered
+    cut: Annotated[Numbers, np.int64, MEMBERS_MAX * MEMBERS_MAX]  # 1: the link loses everything
 
-ANSWER = np.dtype(
-    [
-        ("context", np.int64),  # 0: none
-        ("incarnation", np.int64),  # of the member that it went to
-        ("sender", np.int64),
-        ("bytes", np.int64),
-    ],
-    align=True,
-)
-"""A copy of a READ_INDEX_ANSWER."""
 
-WATCHING = np.dtype(
-    [
-        ("member", np.int64),  # where its stream is, -1: it has none
-        ("incarnation", np.int64),
-        ("stream", np.int64),
-        ("taken", np.int64),  # the watcher that has something for it, -1: none
-        ("slow", np.int64),  # 1: it does not read at the moment
-        ("opened", np.int64),  # streams so far
-        ("notify", np.int64),  # 1: it asked to be told of progress
-        ("extent", np.int64),  # history.Extent
-        ("key", np.int64),
-        ("next", np.int64),  # the first revision that it has not had; 0: from now on
-        ("span", np.int64),  # its row of ``spans``
-    ],
-    align=True,
-)
-"""A client that watches."""
+WORLD = dtype_of(WorldState)
 
-CLIENT = np.dtype(
-    [
-        ("operation", np.int64),  # how many it began; the upper part of its handles
-        ("wish", np.int64),  # clients.Wish of the operation under way, 0: none
-        ("method", np.int64),
-        ("member", np.int64),  # which was asked
-        ("incarnation", np.int64),  # of that member, when it was asked
-        ("term", np.int64),
-        ("key", np.int64),
-        ("row", np.int64),  # of ``history``; -1: not in it
-        ("began_ns", np.int64),
-        ("done", np.int64),  # operations answered since the world healed
-        ("revision", np.int64),  # of the last answer
-        ("seen_key", np.int64),  # the register that it read last, and what was in it
-        ("seen_value", np.int64),
-        ("seen_bytes", np.int64),
-        ("found_value", np.int64),  # in the answer just read
-        ("found_revision", np.int64),
-        ("found_bytes", np.int64),
-        ("lease_id", np.int64),
-        ("lease_stage", np.int64),  # 0: no lease
-        ("lease_ns", np.int64),  # it lives from here for its time to live at least
-    ],
-    align=True,
-)
+
+class Event(TypedDict):
+    at_ns: Int64
+    order: Int64
+    kind: Int64  # Happening
+    member: Int64
+    a: Int64
+    b: Int64
+
+
+EVENT = dtype_of(Event)
+
+
+class SimMember(TypedDict):
+    up: Int64
+    resumes_ns: Int64  # it does nothing before
+    incarnation: Int64  # events of an earlier one are void
+    doomed: Int64  # 1: it crashes when its disk next has something done
+    clock_ns: Int64  # how far its clock is ahead of the world's
+    full: Int64  # 1: its disk has no room for new files
+    applied: Int64  # entries already compared with the world's
+    voted_term: Int64  # the last in which it was seen to vote for another
+    base_index: Int64  # what it has compacted, as of its last step
+    last_index: Int64  # the end of its log
+    receiving: Int64  # 0, or member.records.ReceiveStage, or LOADING
+    receive_term: Int64  # the term in which it began to receive
+    alarms: Int64  # that it knows of
+    noted: Annotated[Numbers, np.int64, METS]  # what the world's ``met`` has of this incarnation's statistics
+    queue_head: Annotated[Numbers, np.int64, QUEUES]
+    queue_count: Annotated[Numbers, np.int64, QUEUES]
+
+
+MEMBER = dtype_of(SimMember)
+
+
+class SimFile(TypedDict):
+    """A file of a simulated disk; its bytes lie in the slot of the same position."""
+
+    kind: Int64  # member.records.File, 0: the slot is free
+    number: Int64
+    bytes: Int64  # its length
+    durable_bytes: Int64
+
+
+FILE = dtype_of(SimFile)
+
+
+class Packet(TypedDict):
+    sender: Int64
+    bytes: Int64
+    order: Int64
+    sent_ns: Int64
+    answer_term: Int64  # READ_INDEX_ANSWER: the highest term with a leader when it was sent; else 0
+
+
+PACKET = dtype_of(Packet)
+
+
+class Answer(TypedDict):
+    """A copy of a READ_INDEX_ANSWER."""
+
+    context: Int64  # 0: none
+    incarnation: Int64  # of the member that it went to
+    sender: Int64
+    bytes: Int64
+
+
+ANSWER = dtype_of(Answer)
+
+
+class WatchClient(TypedDict):
+    """A client that watches."""
+
+    member: Int64  # where its stream is, -1: it has none
+    incarnation: Int64
+    stream: Int64
+    taken: Int64  # the watcher that has something for it, -1: none
+    slow: Int64  # 1: it does not read at the moment
+    opened: Int64  # streams so far
+    notify: Int64  # 1: it asked to be told of progress
+    extent: Int64  # history.Extent
+    key: Int64
+    next: Int64  # the first revision that it has not had; 0: from now on
+    span: Int64  # its row of ``spans``
+
+
+WATCHING = dtype_of(WatchClient)
+
+
+class Client(TypedDict):
+    operation: Int64  # how many it began; the upper part of its handles
+    wish: Int64  # clients.Wish of the operation under way, 0: none
+    method: Int64
+    member: Int64  # which was asked
+    incarnation: Int64  # of that member, when it was asked
+    term: Int64
+    key: Int64
+    row: Int64  # of ``history``; -1: not in it
+    began_ns: Int64
+    done: Int64  # operations answered since the world healed
+    revision: Int64  # of the last answer
+    seen_key: Int64  # the register that it read last, and what was in it
+    seen_value: Int64
+    seen_bytes: Int64
+    found_value: Int64  # in the answer just read
+    found_revision: Int64
+    found_bytes: Int64
+    lease_id: Int64
+    lease_stage: Int64  # 0: no lease
+    lease_ns: Int64  # it lives from here for its time to live at least
+
+
+CLIENT = dtype_of(Client)
 
 
 class Failure(IntEnum):
@@ -343,51 +347,48 @@ class Failure(IntEnum):
 class World(NamedTuple):
     """Everything that is not a member."""
 
-    state: npt.NDArray[np.void]
-    """WORLD[1]"""
-    events: npt.NDArray[np.void]
-    """EVENT[n]"""
+    state: Table[WorldState]
+    """One row"""
+    events: Table[Event]
     heap: npt.NDArray[np.int32]
     """int32[n]: slots of scheduled events as a heap, then free ones"""
-    members: npt.NDArray[np.void]
-    """MEMBER[MEMBERS_MAX]"""
-    files: npt.NDArray[np.void]
-    """FILE[MEMBERS_MAX * SLOTS]"""
-    current: npt.NDArray[np.uint8]
+    members: Table[SimMember]
+    """MEMBERS_MAX rows"""
+    files: Table[SimFile]
+    """MEMBERS_MAX * SLOTS rows"""
+    current: Buffer
     """What a member reads back: uint8[MEMBERS_MAX * SLOTS * SLOT_BYTES]"""
-    durable: npt.NDArray[np.uint8]
+    durable: Buffer
     """What a crash leaves"""
-    dirty: npt.NDArray[np.uint8]
+    dirty: Buffer
     """uint8[... / SECTOR_BYTES]: 1: the sector was written and not synced"""
-    commands: npt.NDArray[np.void]
-    """DISK_COMMAND[MEMBERS_MAX * QUEUES * QUEUE_DEPTH]"""
-    packets: npt.NDArray[np.void]
-    """PACKET[PACKETS]"""
-    packet_bytes: npt.NDArray[np.uint8]
+    commands: Table[DiskCommand]
+    """MEMBERS_MAX * QUEUES * QUEUE_DEPTH rows"""
+    packets: Table[Packet]
+    """PACKETS rows"""
+    packet_bytes: Buffer
     """uint8[PACKETS * PACKET_BYTES]"""
     packets_free: npt.NDArray[np.int32]
     """int32[PACKETS]: free ones"""
-    clients: npt.NDArray[np.void]
-    """CLIENT[CLIENTS_MAX]"""
-    history: npt.NDArray[np.void]
-    """HISTORY[n]"""
-    committed: npt.NDArray[np.int64]
+    clients: Table[Client]
+    """CLIENTS_MAX rows"""
+    history: Table[HistoryRow]
+    committed: Numbers
     """int64[INDEXES_MAX]: checksum of the entry that was applied first at each index, plus 1; 0: none yet"""
-    scratch: npt.NDArray[np.uint8]
+    scratch: Buffer
     """uint8[n]: a request under construction"""
-    fields: npt.NDArray[np.int64]
+    fields: Numbers
     """int64[4 * protobuf.FIELDS]: the fields of the message just read"""
-    answers: npt.NDArray[np.void]
-    """ANSWER[MEMBERS_MAX * ANSWERS_KEPT]: by the member that they went to, and their contexts"""
-    answer_bytes: npt.NDArray[np.uint8]
+    answers: Table[Answer]
+    """MEMBERS_MAX * ANSWERS_KEPT rows: by the member that they went to, and their contexts"""
+    answer_bytes: Buffer
     """uint8[MEMBERS_MAX * ANSWERS_KEPT * ANSWER_BYTES]"""
-    watching: npt.NDArray[np.void]
-    """WATCHING[WATCHERS_MAX]"""
-    watched: npt.NDArray[np.void]
-    """WATCHED[WATCHED_MAX]: what they saw"""
-    spans: npt.NDArray[np.void]
-    """SPAN[SPANS_MAX]"""
-    response: npt.NDArray[np.uint8]
+    watching: Table[WatchClient]
+    """WATCHERS_MAX rows"""
+    watched: Table[Watched]
+    """What they saw"""
+    spans: Table[Span]
+    response: Buffer
     """uint8[n]: a response to a watch"""
 
 
@@ -395,27 +396,27 @@ def new_world(operations: int = 1 << 13) -> World:
     """Room for runs of at most ``operations`` client operations; one world serves any number of runs."""
     slots = MEMBERS_MAX * SLOTS
     return World(
-        state=np.zeros(1, WORLD),
-        events=np.zeros(EVENTS_MAX, EVENT),
+        state=new_table(WorldState, 1),
+        events=new_table(Event, EVENTS_MAX),
         heap=np.zeros(EVENTS_MAX, np.int32),
-        members=np.zeros(MEMBERS_MAX, MEMBER),
-        files=np.zeros(slots, FILE),
+        members=new_table(SimMember, MEMBERS_MAX),
+        files=new_table(SimFile, slots),
         current=np.zeros(slots * SLOT_BYTES, np.uint8),
         durable=np.zeros(slots * SLOT_BYTES, np.uint8),
         dirty=np.zeros(slots * SLOT_BYTES // SECTOR_BYTES, np.uint8),
-        commands=np.zeros(MEMBERS_MAX * QUEUES * QUEUE_DEPTH, DISK_COMMAND),
-        packets=np.zeros(PACKETS, PACKET),
+        commands=new_table(DiskCommand, MEMBERS_MAX * QUEUES * QUEUE_DEPTH),
+        packets=new_table(Packet, PACKETS),
         packet_bytes=np.zeros(PACKETS * PACKET_BYTES, np.uint8),
         packets_free=np.zeros(PACKETS, np.int32),
-        clients=np.zeros(CLIENTS_MAX, CLIENT),
-        history=np.zeros(operations, HISTORY),
+        clients=new_table(Client, CLIENTS_MAX),
+        history=new_table(HistoryRow, operations),
         committed=np.zeros(INDEXES_MAX, np.int64),
         scratch=np.zeros(1 << 14, np.uint8),
         fields=new_fields(),
-        answers=np.zeros(MEMBERS_MAX * ANSWERS_KEPT, ANSWER),
+        answers=new_table(Answer, MEMBERS_MAX * ANSWERS_KEPT),
         answer_bytes=np.zeros(MEMBERS_MAX * ANSWERS_KEPT * ANSWER_BYTES, np.uint8),
-        watching=np.zeros(WATCHERS_MAX, WATCHING),
-        watched=np.zeros(WATCHED_MAX, WATCHED),
-        spans=np.zeros(SPANS_MAX, SPAN),
+        watching=new_table(WatchClient, WATCHERS_MAX),
+        watched=new_table(Watched, WATCHED_MAX),
+        spans=new_table(Span, SPANS_MAX),
         response=np.zeros(1 << 15, np.uint8),
     )

@@ -1,10 +1,10 @@
 """A simulated member's start: made anew, and brought to where its simulated disk says it was."""
 
-from typing import Any
+from collections.abc import Callable
 
 import numpy as np
-import numpy.typing as npt
 
+from kvbench.jit.records import Buffer
 from kvbench.store.log.damage import Damage
 from kvbench.store.log.log_records import LogDamage
 from kvbench.store.log.replay import Replayed, Segment
@@ -62,7 +62,7 @@ def config_of(world: World, who: int) -> MemberConfig:
     )
 
 
-def content(world: World, slot: int) -> npt.NDArray[np.uint8]:
+def content(world: World, slot: int) -> Buffer:
     """The bytes of a file, as they would be read: a view."""
     at = slot * SLOT_BYTES
     return world.current[at : at + int(world.files[slot]["bytes"])]
@@ -74,7 +74,7 @@ def files_of(world: World, who: int, kind: File) -> list[tuple[int, int]]:
     return sorted((int(world.files[slot]["number"]), slot) for slot in slots if world.files[slot]["kind"] == kind)
 
 
-def mark_of(world: World, who: int) -> npt.NDArray[np.uint8] | None:
+def mark_of(world: World, who: int) -> Buffer | None:
     """The mark, None as long as none was made durable."""
     found = files_of(world, who, File.MARK)
     return content(world, found[0][1]) if found and content(world, found[0][1]).any() else None
@@ -83,8 +83,8 @@ def mark_of(world: World, who: int) -> npt.NDArray[np.uint8] | None:
 def segments_of(world: World, who: int) -> list[Segment]:
     """A member's segments."""
 
-    def reader(slot: int) -> Any:
-        def read(target: Any, offset: int) -> None:
+    def reader(slot: int) -> Callable[[Buffer, int], None]:
+        def read(target: Buffer, offset: int) -> None:
             target[:] = content(world, slot)[offset : offset + len(target)]
 
         return read

@@ -5,15 +5,13 @@ is one story. ``check.watches`` judges whether that is the history's. Here is al
 store's watchers and their streams.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
 from kvbench.ops.history import ABSENT, EVERYTHING, ONE_KEY, OTHER_KEYS
 from kvbench.rt.buffer import load_le64
 from kvbench.store.keyspace import watch, watch_events, watchers
-from kvbench.store.keyspace.keyspace_records import NO_ROOM
+from kvbench.store.keyspace.keyspace_records import NO_ROOM, Store
 from kvbench.store.sim.agenda import chance, draw, schedule, trace
-from kvbench.store.sim.sim_records import Failure, Happening, Met
+from kvbench.store.sim.sim_records import Failure, Happening, Met, WatchClient, World
 from kvbench.wire import etcd_requests, etcd_responses
 from kvbench.wire.protobuf import BYTES, COUNTS, ENDS, STARTS, next_field, read_message
 
@@ -33,7 +31,7 @@ TURNS_MAX = 64
 
 
 @kernel
-def begin(world: Any) -> None:
+def begin(world: World) -> None:
     """The watching clients of a seed, none of which watches yet."""
     state = world.state[0]
     for one in range(int(state["options"]["watchers"])):
@@ -49,7 +47,7 @@ def begin(world: Any) -> None:
 
 
 @kernel
-def is_open(world: Any, one: int) -> bool:
+def is_open(world: World, one: int) -> bool:
     """Whether a client has a stream: its member may have started anew since."""
     client = world.watching[one]
     if client["member"] < 0:
@@ -59,7 +57,7 @@ def is_open(world: Any, one: int) -> bool:
 
 
 @kernel
-def open_span(world: Any, client: Any, begin_at: int) -> int:
+def open_span(world: World, client: WatchClient, begin_at: int) -> int:
     """The client is to have everything from a revision on. Returns 0, or WORLD_FULL."""
     state = world.state[0]
     row = int(state["spans"])
@@ -77,7 +75,7 @@ def open_span(world: Any, client: Any, begin_at: int) -> int:
 
 
 @kernel
-def reached(world: Any, client: Any, revision: int) -> None:
+def reached(world: World, client: WatchClient, revision: int) -> None:
     """The client has had everything up to a revision."""
     if revision >= client["next"]:
         client["next"] = revision + 1
@@ -85,7 +83,7 @@ def reached(world: Any, client: Any, revision: int) -> None:
 
 
 @kernel
-def write_create(world: Any, client: Any) -> int:
+def write_create(world: World, client: WatchClient) -> int:
     """The request for a watch, in ``world.scratch`` from REQUEST_AT on. Returns where it ends."""
     buf = world.scratch
     number = int(client["key"])
@@ -103,7 +101,7 @@ def write_create(world: Any, client: Any) -> int:
 
 
 @kernel
-def open_stream(world: Any, store: Any, one: int, who: int) -> int:
+def open_stream(world: World, store: Store, one: int, who: int) -> int:
     """A client opens a stream at a member, and watches from where it is. Returns 0, or a Failure."""
     state, client = world.state[0], world.watching[one]
     if client["span"] >= 0 and state["healed"] == 0 and chance(state, 100):
@@ -126,7 +124,7 @@ def open_stream(world: Any, store: Any, one: int, who: int) -> int:
 
 
 @kernel
-def request(world: Any, store: Any, one: int, end: int) -> int:
+def request(world: World, store: Store, one: int, end: int) -> int:
     """A client's request, which ends there in ``world.scratch``, and its answer. Returns 0, or a Failure."""
     stream = int(world.watching[one]["stream"])
     size = int(
@@ -138,7 +136,7 @@ def request(world: Any, store: Any, one: int, end: int) -> int:
 
 
 @kernel
-def close_stream(world: Any, store: Any, one: int) -> None:
+def close_stream(world: World, store: Store, one: int) -> None:
     """A client closes its stream."""
     client = world.watching[one]
     watch.close_stream(store, int(client["stream"]))
@@ -147,7 +145,7 @@ def close_stream(world: Any, store: Any, one: int) -> None:
 
 
 @kernel
-def take_response(world: Any, store: Any, one: int, size: int) -> int:
+def take_response(world: World, store: Store, one: int, size: int) -> int:
     """A response of ``size`` bytes has come to a client. Returns 0, or a Failure."""
     state, client, fields, buf = world.state[0], world.watching[one], world.fields, world.response
     if read_message(buf, 0, size, etcd_responses.WATCH_NUMBERS, etcd_responses.WATCH_BYTES, fields) < 0:
@@ -175,7 +173,7 @@ def take_response(world: Any, store: Any, one: int, size: int) -> int:
 
 
 @kernel
-def take_events(world: Any, client: Any, size: int) -> int:
+def take_events(world: World, client: WatchClient, size: int) -> int:
     """Note the events of a response. Returns 0, or a Failure."""
     at, buf = 0, world.response
     while at < size:
@@ -191,7 +189,7 @@ def take_events(world: Any, client: Any, size: int) -> int:
 
 
 @kernel
-def take_event(world: Any, client: Any, at: int, end: int) -> int:
+def take_event(world: World, client: WatchClient, at: int, end: int) -> int:
     """Note the Event ``world.response[at:end]``. Returns 0, or a Failure."""
     state, fields, buf = world.state[0], world.fields, world.response
     row = int(state["watched"])
@@ -219,7 +217,7 @@ def take_event(world: Any, client: Any, at: int, end: int) -> int:
 
 
 @kernel
-def read_on(world: Any, store: Any, one: int) -> int:
+def read_on(world: World, store: Store, one: int) -> int:
     """A client reads what its watcher, which was taken, has for it, unless it gets slow. Returns 0, or a Failure."""
     state, client = world.state[0], world.watching[one]
     while client["taken"] >= 0:
@@ -244,7 +242,7 @@ def read_on(world: Any, store: Any, one: int) -> int:
 
 
 @kernel
-def serve(world: Any, store: Any) -> int:
+def serve(world: World, store: Store) -> int:
     """Give the watchers of a member that have something their turn. Returns 0, or a Failure."""
     for _ in range(TURNS_MAX):
         watcher = int(watch.take_pending(store))
@@ -261,7 +259,7 @@ def serve(world: Any, store: Any) -> int:
 
 
 @kernel
-def note_install(world: Any, who: int) -> None:
+def note_install(world: World, who: int) -> None:
     """A member has replaced its state by a snapshot: streams that were open go on."""
     for one in range(int(world.state[0]["options"]["watchers"])):
         if world.watching[one]["member"] == who and is_open(world, one):
@@ -269,7 +267,7 @@ def note_install(world: Any, who: int) -> None:
 
 
 @kernel
-def tell_progress(world: Any, store: Any, one: int) -> int:
+def tell_progress(world: World, store: Store, one: int) -> int:
     """What a server does now and then: tell a client that wants it how far its watch is. Returns 0, or a Failure."""
     client = world.watching[one]
     watcher = int(watchers.find(store, int(client["stream"]), 0))
@@ -280,7 +278,7 @@ def tell_progress(world: Any, store: Any, one: int) -> int:
 
 
 @kernel
-def act(world: Any, store: Any, one: int, who: int) -> int:
+def act(world: World, store: Store, one: int, who: int) -> int:
     """A client does something: open a stream, read on, ask how far it is, or leave. Returns 0, or a Failure."""
     state, client = world.state[0], world.watching[one]
     gap = 20 * MS + draw(state, 400 * MS)

@@ -12,7 +12,7 @@ import numpy as np
 from kvbench.store.log.replay import Replayed, Segment
 from kvbench.store.log.snapshot import new_stream, read_snapshot_header
 from kvbench.store.member import step
-from kvbench.store.member.member_records import QUEUES, Buffer, DiskKind, File
+from kvbench.store.member.member_records import QUEUES, DiskBuffer, DiskKind, File
 from kvbench.store.member.recovery import NO_SNAPSHOT, Snapshot, SnapshotFile, recover
 from kvbench.store.member.state import MemberConfig, MemberState, new_member
 from kvbench.wire import peer
@@ -113,8 +113,8 @@ class Disk:
 
     def write(self, core: MemberState, name: Name, command: Any) -> bool:
         """WRITE: whether there was room."""
-        buffer = {Buffer.RING: core.log.ring, Buffer.MARK: core.mark, Buffer.PIECES: core.pieces}[
-            Buffer(int(command["buffer"]))
+        buffer = {DiskBuffer.RING: core.log.ring, DiskBuffer.MARK: core.mark, DiskBuffer.PIECES: core.pieces}[
+            DiskBuffer(int(command["buffer"]))
         ]
         at, size, offset = int(command["at"]), int(command["bytes"]), int(command["offset"])
         content = self.files.setdefault(name, bytearray())

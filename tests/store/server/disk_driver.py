@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.store.log.identity import Identity
-from kvbench.store.member.member_records import DISK_COMMAND, Buffer, DiskKind, File, Queue
+from kvbench.store.member.member_records import DISK_COMMAND, DiskBuffer, DiskKind, File, Queue
 from kvbench.store.server import disk_thread
 from kvbench.store.server.disk import Disk, give_all
 from kvbench.store.server.folder import Folder
@@ -66,14 +66,14 @@ class Driver:
         return self.wait(self.give(list(commands)))
 
 
-Buffers = dict[Buffer, Any]
+Buffers = dict[DiskBuffer, Any]
 
 
 @contextmanager
 def real_disk(root: Path, start: bool = True, buffer_bytes: int = 1 << 16) -> Iterator[tuple[Driver, Buffers]]:
     """A disk with buffers of some size in a new folder, stopped at the end."""
     folder = Folder(root, IDENTITY)
-    buffers: Buffers = {b: np.zeros(buffer_bytes, np.uint8) for b in Buffer if b != Buffer.NOTHING}
+    buffers: Buffers = {b: np.zeros(buffer_bytes, np.uint8) for b in DiskBuffer if b != DiskBuffer.NOTHING}
     disk = Disk(folder, buffers)
     try:
         if start:

@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvbench.jit import JIT_ENABLED
-from kvbench.store.member.member_records import Buffer, DiskKind, File, Queue
+from kvbench.store.member.member_records import DiskBuffer, DiskKind, File, Queue
 from kvbench.store.server.disk_thread import BYTES_READ, BYTES_WRITTEN, SYNC_BUCKET_COUNT, SYNC_BUCKETS, SYNC_NS, SYNCS
 from tests.naive.disk import NaiveDisk
 from tests.store.server.disk_driver import Buffers, Driver, command, real_disk
@@ -24,7 +24,7 @@ SEGMENT, MARK, SNAPSHOT, OWN, FOREIGN = File
 
 def write(number: int, offset: int, at: int, size: int, **fields: int) -> dict[str, int]:
     """A WRITE of the ring's bytes to a segment."""
-    return command(WRITE, SEGMENT, number, offset=offset, buffer=Buffer.RING, at=at, bytes=size, **fields)
+    return command(WRITE, SEGMENT, number, offset=offset, buffer=DiskBuffer.RING, at=at, bytes=size, **fields)
 
 
 def create(number: int, size: int = 4096, **fields: int) -> dict[str, int]:
@@ -39,15 +39,15 @@ def disk(tmp_path: Path) -> Iterator[tuple[Driver, Buffers]]:
 
 def test_a_segment_is_made_written_and_read(disk: tuple[Driver, Buffers], tmp_path: Path) -> None:
     driver, buffers = disk
-    buffers[Buffer.RING][:100] = np.arange(100)
+    buffers[DiskBuffer.RING][:100] = np.arange(100)
     assert driver.do(create(3, 5000)) == [0]
     path = tmp_path / "m" / "log" / "0000000003.log"
     assert path.read_bytes() == bytes(5000)
     assert driver.do(write(3, 600, 10, 50), write(3, 650, 60, 4)) == [50, 4]
     assert path.read_bytes() == bytes(600) + bytes(range(10, 64)) + bytes(5000 - 654)
-    read = command(READ, SEGMENT, 3, offset=640, buffer=Buffer.READING, at=7, bytes=5000, queue=Queue.FILES)
+    read = command(READ, SEGMENT, 3, offset=640, buffer=DiskBuffer.READING, at=7, bytes=5000, queue=Queue.FILES)
     assert driver.do(read) == [4360]
-    assert bytes(buffers[Buffer.READING][:24]) == bytes(7) + bytes(range(50, 64)) + bytes(3)
+    assert bytes(buffers[DiskBuffer.READING][:24]) == bytes(7) + bytes(range(50, 64)) + bytes(3)
     assert [entry.name for entry in os.scandir(tmp_path / "m" / "log")] == ["0000000003.log"]
 
 
@@ -56,7 +56,7 @@ def test_writes_that_wait_share_a_sync(tmp_path: Path) -> None:
     with real_disk(tmp_path / "m", start=False) as (driver, _):
         for number in (1, 2):
             (tmp_path / f"m/log/{number:010d}.log").write_bytes(bytes(4096))
-        copy = command(WRITE, MARK, buffer=Buffer.MARK, bytes=512)
+        copy = command(WRITE, MARK, buffer=DiskBuffer.MARK, bytes=512)
         given = driver.give(
             [
                 *(write(1, 8 * i, 0, 8, sync=i % 2) for i in range(6)),
@@ -77,8 +77,8 @@ def test_writes_that_wait_share_a_sync(tmp_path: Path) -> None:
 def test_a_file_that_was_opened_to_be_read_can_be_written(disk: tuple[Driver, Buffers]) -> None:
     driver, _ = disk
     assert driver.do(create(1)) == [0]
-    read = command(READ, SEGMENT, 1, buffer=Buffer.READING, bytes=8, queue=Queue.FILES)
-    write_it = command(WRITE, SEGMENT, 1, buffer=Buffer.RING, bytes=8, queue=Queue.FILES)
+    read = command(READ, SEGMENT, 1, buffer=DiskBuffer.READING, bytes=8, queue=Queue.FILES)
+    write_it = command(WRITE, SEGMENT, 1, buffer=DiskBuffer.RING, bytes=8, queue=Queue.FILES)
     assert driver.do(read, write_it, read) == [8, 8, 8]
 
 
@@ -87,9 +87,9 @@ def test_queues_do_not_wait_for_each_other(disk: tuple[Driver, Buffers]) -> None
     driver, _ = disk
     fifo = driver.disk.folder.path(SEGMENT, 9)
     os.mkfifo(fifo)
-    blocked = driver.give([command(READ, SEGMENT, 9, buffer=Buffer.READING, bytes=1, queue=Queue.FILES), create(1)])
-    part = command(WRITE, OWN, buffer=Buffer.PIECES, bytes=100, queue=Queue.SNAPSHOT)
-    copy = command(WRITE, MARK, buffer=Buffer.MARK, bytes=512)
+    blocked = driver.give([command(READ, SEGMENT, 9, buffer=DiskBuffer.READING, bytes=1, queue=Queue.FILES), create(1)])
+    part = command(WRITE, OWN, buffer=DiskBuffer.PIECES, bytes=100, queue=Queue.SNAPSHOT)
+    copy = command(WRITE, MARK, buffer=DiskBuffer.MARK, bytes=512)
     assert driver.do(part, copy) == [100, 512]
     assert not set(blocked) & set(driver.answers)
     os.close(os.open(fifo, os.O_WRONLY))
@@ -98,8 +98,8 @@ def test_queues_do_not_wait_for_each_other(disk: tuple[Driver, Buffers]) -> None
 
 def test_parts_become_snapshots(disk: tuple[Driver, Buffers], tmp_path: Path) -> None:
     driver, buffers = disk
-    buffers[Buffer.PIECES][:300] = np.arange(300) % 251
-    part = command(WRITE, OWN, buffer=Buffer.PIECES, bytes=200, queue=Queue.SNAPSHOT, sync=0)
+    buffers[DiskBuffer.PIECES][:300] = np.arange(300) % 251
+    part = command(WRITE, OWN, buffer=DiskBuffer.PIECES, bytes=200, queue=Queue.SNAPSHOT, sync=0)
     assert driver.do(part, {**part, "offset": 200}) == [200, 200]
     # Begun anew: nothing of the first attempt is left behind the new end.
     rename = command(RENAME, OWN, to_file=SNAPSHOT, to_number=77, queue=Queue.SNAPSHOT)
@@ -108,7 +108,7 @@ def test_parts_become_snapshots(disk: tuple[Driver, Buffers], tmp_path: Path) ->
     assert driver.do(first, second, synced, rename) == [50, 100, 0, 0]
     path = tmp_path / "m" / "snapshot" / f"{77:020d}.snap"
     assert path.read_bytes() == bytes(range(150))
-    read = command(READ, SNAPSHOT, 77, offset=100, buffer=Buffer.READING, bytes=100, queue=Queue.FILES)
+    read = command(READ, SNAPSHOT, 77, offset=100, buffer=DiskBuffer.READING, bytes=100, queue=Queue.FILES)
     delete = command(DELETE, SNAPSHOT, 77, queue=Queue.FILES)
     assert driver.do(read, delete, read, delete) == [50, 0, -errno.ENOENT, 0]
     assert not path.exists()
@@ -117,15 +117,15 @@ def test_parts_become_snapshots(disk: tuple[Driver, Buffers], tmp_path: Path) ->
 def test_a_second_part_is_read_although_the_first_one_was(disk: tuple[Driver, Buffers]) -> None:
     """Another queue reads it, which does not know that the first one has another name by now."""
     driver, buffers = disk
-    buffers[Buffer.PIECES][:2] = (1, 2)
+    buffers[DiskBuffer.PIECES][:2] = (1, 2)
     sync = command(SYNC, FOREIGN, queue=Queue.SNAPSHOT)
     for number in (1, 2):
-        part = command(WRITE, FOREIGN, buffer=Buffer.PIECES, at=number - 1, bytes=1, queue=Queue.SNAPSHOT, sync=0)
+        part = command(WRITE, FOREIGN, buffer=DiskBuffer.PIECES, at=number - 1, bytes=1, queue=Queue.SNAPSHOT, sync=0)
         assert driver.do(part, sync) == [1, 0]
         for file, place in ((FOREIGN, 0), (SNAPSHOT, 5)):
-            read = command(READ, file, place, buffer=Buffer.READING, bytes=9, queue=Queue.FILES)
+            read = command(READ, file, place, buffer=DiskBuffer.READING, bytes=9, queue=Queue.FILES)
             assert driver.do(read) == [1]
-            assert buffers[Buffer.READING][0] == number
+            assert buffers[DiskBuffer.READING][0] == number
             if file == FOREIGN:
                 rename = command(RENAME, FOREIGN, to_file=SNAPSHOT, to_number=5, queue=Queue.SNAPSHOT)
                 assert driver.do(rename) == [0]
@@ -140,17 +140,17 @@ def test_a_removed_segment_is_not_held_open(disk: tuple[Driver, Buffers]) -> Non
     opened = driver.disk.queues.log.files
     assert sorted(opened["number"][opened["fd"] >= 0].tolist()) == [11, 12]
     for number in range(1, 13):
-        assert driver.do(command(READ, SEGMENT, number, buffer=Buffer.READING, bytes=8, queue=Queue.FILES)) == [8]
+        assert driver.do(command(READ, SEGMENT, number, buffer=DiskBuffer.READING, bytes=8, queue=Queue.FILES)) == [8]
     assert (driver.disk.queues.files.files["fd"] >= 0).all()
 
 
 def test_one_snapshot_at_a_time_is_held_open(disk: tuple[Driver, Buffers]) -> None:
     driver, _ = disk
     for number in range(3, 8):
-        part = command(WRITE, OWN, buffer=Buffer.PIECES, bytes=9, queue=Queue.SNAPSHOT)
+        part = command(WRITE, OWN, buffer=DiskBuffer.PIECES, bytes=9, queue=Queue.SNAPSHOT)
         rename = command(RENAME, OWN, to_file=SNAPSHOT, to_number=number, queue=Queue.SNAPSHOT)
         assert driver.do(part, rename) == [9, 0]
-        read = command(READ, SNAPSHOT, number, buffer=Buffer.READING, bytes=9, queue=Queue.FILES)
+        read = command(READ, SNAPSHOT, number, buffer=DiskBuffer.READING, bytes=9, queue=Queue.FILES)
         assert driver.do(read, read) == [9, 9]
     opened = driver.disk.queues.files.files
     assert opened["number"][opened["fd"] >= 0].tolist() == [7]
@@ -172,10 +172,10 @@ def test_a_failed_write_ends_the_logs_queue(disk: tuple[Driver, Buffers], tmp_pa
 
 def test_a_file_that_cannot_be_opened_is_an_answer(disk: tuple[Driver, Buffers]) -> None:
     driver, _ = disk
-    read = command(READ, SEGMENT, 5, buffer=Buffer.READING, bytes=1, queue=Queue.FILES)
+    read = command(READ, SEGMENT, 5, buffer=DiskBuffer.READING, bytes=1, queue=Queue.FILES)
     assert driver.do(read, read) == [-errno.ENOENT] * 2
     assert driver.do(command(RENAME, OWN, to_file=SNAPSHOT, queue=Queue.SNAPSHOT)) == [-errno.ENOENT]
-    assert driver.do(command(WRITE, OWN, offset=8, buffer=Buffer.PIECES, bytes=8, queue=Queue.SNAPSHOT)) == [
+    assert driver.do(command(WRITE, OWN, offset=8, buffer=DiskBuffer.PIECES, bytes=8, queue=Queue.SNAPSHOT)) == [
         -errno.ENOENT
     ]
     assert driver.do({**create(1), "kind": 99}) == [-errno.EINVAL]
@@ -183,7 +183,7 @@ def test_a_file_that_cannot_be_opened_is_an_answer(disk: tuple[Driver, Buffers])
     # A sync that fails: a device that has none.
     part = driver.disk.folder.path(OWN)
     part.symlink_to("/dev/null")
-    synced = command(WRITE, OWN, buffer=Buffer.PIECES, bytes=8, queue=Queue.SNAPSHOT)
+    synced = command(WRITE, OWN, buffer=DiskBuffer.PIECES, bytes=8, queue=Queue.SNAPSHOT)
     assert driver.do({**synced, "sync": 0}, synced) == [8, -errno.EINVAL]
 
 
@@ -217,7 +217,7 @@ def test_a_full_disk_is_told_and_recovers(small_space: tuple[Path, int]) -> None
         assert driver.do(create(1, 128 << 10)) == [0]
         assert driver.do(create(2, 1 << 20)) == [-code]
         assert [path.name for path in (root / "m" / "log").iterdir()] == ["0000000001.log"]
-        piece = command(WRITE, OWN, buffer=Buffer.PIECES, bytes=1 << 20, queue=Queue.SNAPSHOT)
+        piece = command(WRITE, OWN, buffer=DiskBuffer.PIECES, bytes=1 << 20, queue=Queue.SNAPSHOT)
         assert driver.do(piece) == [-code]
         assert driver.do(command(DELETE, OWN, queue=Queue.SNAPSHOT)) == [0]
         assert driver.do(write(1, 0, 0, 128 << 10)) == [128 << 10]
@@ -227,7 +227,7 @@ def test_a_full_disk_is_told_and_recovers(small_space: tuple[Path, int]) -> None
 def test_stopping_finishes_what_was_given(tmp_path: Path) -> None:
     descriptors = len(os.listdir("/proc/self/fd"))
     with real_disk(tmp_path / "m") as (driver, buffers):
-        buffers[Buffer.RING][:] = 5
+        buffers[DiskBuffer.RING][:] = 5
         assert driver.do(create(1, 1 << 16)) == [0]
         given = driver.give([write(1, 512 * i, 512 * i, 512) for i in range(100)])
         driver.disk.stop()
@@ -251,7 +251,7 @@ NAMES = st.sampled_from([(SEGMENT, 1), (SEGMENT, 2), (OWN, 0), (FOREIGN, 0), (SN
 COMMANDS = st.builds(
     lambda kind, name, offset, at, size, sync, to: command(
         kind, name[0], name[1], offset=offset, at=at, bytes=size, sync=sync, to_file=to[0], to_number=to[1],
-        buffer=Buffer.READING if kind == READ else Buffer.RING,
+        buffer=DiskBuffer.READING if kind == READ else DiskBuffer.RING,
     ),
     st.sampled_from(list(DiskKind)), NAMES, st.integers(0, 600), st.integers(0, 99), st.integers(0, 700),
     st.sampled_from([0, 0, 1]), NAMES,
@@ -267,7 +267,7 @@ def test_any_commands(tmp_path_factory: pytest.TempPathFactory, commands: list[d
     root = tmp_path_factory.mktemp("disk") / "m"
     with real_disk(root) as (driver, buffers):
         ring = np.random.default_rng(1).integers(0, 256, 1 << 16).astype(np.uint8)
-        buffers[Buffer.RING][:] = ring
+        buffers[DiskBuffer.RING][:] = ring
         marks = driver.disk.queues[queue].marks
         for fields in commands:
             if fields["kind"] == RENAME and (fields["file"], fields["number"]) == (
@@ -279,7 +279,7 @@ def test_any_commands(tmp_path_factory: pytest.TempPathFactory, commands: list[d
             before = int(marks[BYTES_READ])
             assert driver.do({**fields, "queue": queue}) == [result]
             assert marks[BYTES_READ] - before == len(read)
-            assert bytes(buffers[Buffer.READING][fields["at"] : fields["at"] + len(read)]) == read
+            assert bytes(buffers[DiskBuffer.READING][fields["at"] : fields["at"] + len(read)]) == read
         for kind, number in [(SEGMENT, 1), (SEGMENT, 2), (OWN, 0), (FOREIGN, 0), (SNAPSHOT, 3)]:
             path = driver.disk.folder.path(kind, number)
             content = path.read_bytes() if path.exists() else None

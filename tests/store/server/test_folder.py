@@ -19,7 +19,7 @@ from kvbench.store.log.identity import IDENTITY_BYTES, Identity, pack_identity
 from kvbench.store.log.log_records import SEGMENT_START, Log, new_log
 from kvbench.store.log.mark import MARK_BYTES, new_mark, newest_mark, write_mark
 from kvbench.store.log.replay import Replayed, Segment, replay
-from kvbench.store.member.member_records import Buffer, DiskKind, File, Queue
+from kvbench.store.member.member_records import DiskBuffer, DiskKind, File, Queue
 from kvbench.store.server.disk import Disk
 from kvbench.store.server.folder import Folder, FolderDamaged, FolderForeign, FolderInUse, SnapshotFound, read_identity
 from tests.store.log.simulated import array_of, payloads, read_back
@@ -63,7 +63,7 @@ class Member:
             self.folder.close()
             raise
         self.state = self.log.state[0]
-        self.buffers = {Buffer.RING: self.log.ring, Buffer.MARK: np.zeros(MARK_BYTES, np.uint8)}
+        self.buffers = {DiskBuffer.RING: self.log.ring, DiskBuffer.MARK: np.zeros(MARK_BYTES, np.uint8)}
         self.disk = Disk(self.folder, self.buffers)
         self.disk.start()
         self.driver = Driver(self.disk)
@@ -82,15 +82,16 @@ class Member:
         while (size := durability.next_write(self.log)) > 0:
             fields = {"offset": int(self.state["write_offset"]), "at": int(self.state["write_at"]), "bytes": size}
             number = int(self.state["write_number"])
-            assert self.driver.do(command(DiskKind.WRITE, File.SEGMENT, number, buffer=Buffer.RING, **fields)) == [size]
+            write = command(DiskKind.WRITE, File.SEGMENT, number, buffer=DiskBuffer.RING, **fields)
+            assert self.driver.do(write) == [size]
             if sync:
                 durability.synced(self.log, int(self.state["write_end"]))
 
     def note(self, acknowledged: int) -> None:
         """Write the mark."""
         self.mark["acknowledged"] = acknowledged
-        write_mark(self.log, self.mark, self.buffers[Buffer.MARK], 0)
-        copy = command(DiskKind.WRITE, File.MARK, buffer=Buffer.MARK, bytes=MARK_BYTES)
+        write_mark(self.log, self.mark, self.buffers[DiskBuffer.MARK], 0)
+        copy = command(DiskKind.WRITE, File.MARK, buffer=DiskBuffer.MARK, bytes=MARK_BYTES)
         assert self.driver.do(copy, {**copy, "offset": MARK_BYTES}) == [MARK_BYTES] * 2
 
     def close(self) -> None:

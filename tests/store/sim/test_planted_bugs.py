@@ -27,16 +27,8 @@ class Patch:
 
 
 NUMBER = [
-    Patch(
-        "store/member/member_records.py",
-        "NODE = np.dtype(\n    [\n",
-        'NODE = np.dtype(\n    [\n        ("bug", np.int64),\n',
-    ),
-    Patch(
-        "store/raft/raft_records.py",
-        "RAFT = np.dtype(\n    [\n",
-        'RAFT = np.dtype(\n    [\n        ("bug", np.int64),\n',
-    ),
+    Patch("store/member/member_records.py", "    members: Int64\n", "    members: Int64\n    bug: Int64\n"),
+    Patch("store/raft/raft_records.py", "    members: Int64\n", "    members: Int64\n    bug: Int64\n"),
     Patch(
         "store/member/state.py",
         '    state["leader"] = NO_MEMBER\n',
