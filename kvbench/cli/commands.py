@@ -354,6 +354,9 @@ def calibrate(
 @click.option("--member", type=click.IntRange(1, 5), default=None, metavar="N",
               help="One member of a cluster: which of the --peers it is.")  # fmt: skip
 @click.option("--peers", default="", metavar="HOST:PORT,...", help="All members of the cluster, this one included.")
+@click.option("--dial-peers", default="", metavar="HOST:PORT,...",
+              help="Where this member connects to each of the --peers, such as a proxy in front of it."
+                   "  [default: --peers]")  # fmt: skip
 @click.option("--snapshots", default="on", show_default=True, metavar="on|off|N",
               help="on: when the log behind the last one is as large as it, and 256 MiB at least; off: not before the"
                    " log has 32 GiB; N: after every N writes.")  # fmt: skip

@@ -24,15 +24,19 @@ class EntryKind(IntEnum):
     LEASE_GRANT = 5
     LEASE_REVOKE = 6
     ALARM = 7
+    AUTH = 8
+    """The next version of the table of users and roles."""
 
 
-NOOP, PUT, DELETE_RANGE, TXN, COMPACT, LEASE_GRANT, LEASE_REVOKE, ALARM = (int(kind) for kind in EntryKind)
+NOOP, PUT, DELETE_RANGE, TXN, COMPACT, LEASE_GRANT, LEASE_REVOKE, ALARM, AUTH = (int(kind) for kind in EntryKind)
+USER_SHIFT, KIND_MASK = 16, 0xFFFF
+"""A request's kind travels together with the id of its user, as ``kind | user << USER_SHIFT``."""
 
 
 class EntryPrefix(TypedDict):
     kind: UInt8  # EntryKind
     origin: UInt8  # position of the member whose client waits for the answer, or NO_ORIGIN
-    reserved: UInt16  # 0
+    user: UInt16  # id of the user who made the request, 0: anonymous
     boot: UInt32  # which start of the origin
     request: Int64  # the origin's number of the request since that start
     time_ns: Int64  # the leader's wall clock when it proposed
@@ -48,7 +52,7 @@ NO_ORIGIN = 255
 def write_prefix(
     buf: Buffer, at: int, kind: int, origin: int, boot: int, request: int, time_ns: int, lease_id: int
 ) -> int:
-    """Write PREFIX_BYTES; returns the position behind them."""
+    """Write PREFIX_BYTES; returns the position behind them. ``kind`` may include a user (USER_SHIFT)."""
     store_le32(buf, at, kind | origin << 8)
     store_le32(buf, at + 4, boot)
     store_le64(buf, at + 8, request)
@@ -67,6 +71,12 @@ def kind_of(buf: Buffer, at: int) -> int:
 def origin_of(buf: Buffer, at: int) -> int:
     """Position of the member whose client waits, or NO_ORIGIN."""
     return int(buf[at + 1])
+
+
+@kernel
+def user_of(buf: Buffer, at: int) -> int:
+    """Id of the user who made the request, 0: anonymous."""
+    return load_le32(buf, at) >> USER_SHIFT
 
 
 @kernel

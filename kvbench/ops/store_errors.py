@@ -66,6 +66,12 @@ class StoreError(IntEnum):
     """As WATCHER_RANGE_EMPTY: the watch id that a client chose is taken."""
     TIMEOUT_LEADER_TRANSFER = -1037
     """etcd has no status of its own for it, and so answers UNKNOWN (etcdserver/errors.go, v3rpc/util.go)."""
+    PERMISSION_DENIED = -1038
+    USER_EMPTY = -1039
+    """Authentication is enabled, and the call has neither a token nor a client certificate."""
+    USER_NOT_FOUND = -1040
+    INVALID_AUTH_TOKEN = -1041
+    AUTH_OLD_REVISION = -1042
 
 
 _TEXTS: tuple[tuple[ErrorCode, str], ...] = (
@@ -107,6 +113,11 @@ _TEXTS: tuple[tuple[ErrorCode, str], ...] = (
     (ErrorCode.INVALID_ARGUMENT, "mvcc: watcher range is empty"),
     (ErrorCode.INVALID_ARGUMENT, "mvcc: duplicate watch ID provided on the WatchStream"),
     (ErrorCode.UNKNOWN, "etcdserver: request timed out, leader transfer took too long"),
+    (ErrorCode.PERMISSION_DENIED, "etcdserver: permission denied"),
+    (ErrorCode.INVALID_ARGUMENT, "etcdserver: user name is empty"),
+    (ErrorCode.FAILED_PRECONDITION, "etcdserver: user name not found"),
+    (ErrorCode.UNAUTHENTICATED, "etcdserver: invalid auth token"),
+    (ErrorCode.INVALID_ARGUMENT, "etcdserver: revision of auth store is old"),
 )
 
 GRPC_STATUS: dict[int, int] = {int(code): int(_TEXTS[FIRST - code][0]) for code in StoreError}

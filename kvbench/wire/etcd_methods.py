@@ -42,12 +42,31 @@ class Method(IntEnum):
     MOVE_LEADER = 18
     HEALTH_CHECK = 19
     RANGE_STREAM = 20
+    AUTH_ENABLE = 21
+    AUTH_DISABLE = 22
+    AUTH_STATUS = 23
+    AUTHENTICATE = 24
+    USER_ADD = 25
+    USER_GET = 26
+    USER_LIST = 27
+    USER_DELETE = 28
+    USER_CHANGE_PASSWORD = 29
+    USER_GRANT_ROLE = 30
+    USER_REVOKE_ROLE = 31
+    ROLE_ADD = 32
+    ROLE_GET = 33
+    ROLE_LIST = 34
+    ROLE_DELETE = 35
+    ROLE_GRANT_PERMISSION = 36
+    ROLE_REVOKE_PERMISSION = 37
 
 
 PUT, RANGE, DELETE_RANGE, TXN, WATCH, LEASE_GRANT, LEASE_REVOKE, LEASE_KEEP_ALIVE = (int(m) for m in list(Method)[:8])
 COMPACT, LEASE_TIME_TO_LIVE, LEASE_LEASES = (int(m) for m in list(Method)[8:11])
 MEMBER_LIST, STATUS, ALARM, HASH, HASH_KV, SNAPSHOT = (int(m) for m in list(Method)[11:17])
-DEFRAGMENT, MOVE_LEADER, HEALTH_CHECK, RANGE_STREAM = (int(m) for m in list(Method)[17:])
+DEFRAGMENT, MOVE_LEADER, HEALTH_CHECK, RANGE_STREAM = (int(m) for m in list(Method)[17:21])
+FIRST_AUTH = int(Method.AUTH_ENABLE)
+"""Methods from here on belong to the Auth service."""
 METHODS = len(Method)
 METHODS_SENT = 8
 """The first so many are what kvbench's own client calls."""
@@ -75,6 +94,23 @@ PATHS = (
     b"/etcdserverpb.Maintenance/MoveLeader",
     b"/grpc.health.v1.Health/Check",
     b"/etcdserverpb.KV/RangeStream",
+    b"/etcdserverpb.Auth/AuthEnable",
+    b"/etcdserverpb.Auth/AuthDisable",
+    b"/etcdserverpb.Auth/AuthStatus",
+    b"/etcdserverpb.Auth/Authenticate",
+    b"/etcdserverpb.Auth/UserAdd",
+    b"/etcdserverpb.Auth/UserGet",
+    b"/etcdserverpb.Auth/UserList",
+    b"/etcdserverpb.Auth/UserDelete",
+    b"/etcdserverpb.Auth/UserChangePassword",
+    b"/etcdserverpb.Auth/UserGrantRole",
+    b"/etcdserverpb.Auth/UserRevokeRole",
+    b"/etcdserverpb.Auth/RoleAdd",
+    b"/etcdserverpb.Auth/RoleGet",
+    b"/etcdserverpb.Auth/RoleList",
+    b"/etcdserverpb.Auth/RoleDelete",
+    b"/etcdserverpb.Auth/RoleGrantPermission",
+    b"/etcdserverpb.Auth/RoleRevokePermission",
 )
 
 PATH_BYTES_MAX = 40

@@ -1,7 +1,7 @@
 """Frames between members of the built-in store: one stream of them each way.
 
 A frame is a header of HEADER_BYTES (u32 bytes of the whole frame, u32 CRC32C of everything but itself, u8 kind, u8
-position of the sender, u16 0, u32 0) and a body of int64 numbers with, in some kinds, bytes behind them. All
+position of the sender, u16 FEATURES, u32 0) and a body of int64 numbers, in some kinds followed by bytes. All
 little-endian. The first frame on a connection is HELLO. It proves that its sender knows the cluster's secret: anybody
 can connect, and all else that it says is told to every client.
 
@@ -73,6 +73,9 @@ class Frame(IntEnum):
 
 
 FORMAT = 1
+FEATURE_AUTH = 1
+FEATURES = FEATURE_AUTH
+"""Bits for what this version can apply. Older members send 0 and ignore the field."""
 HEADER_BYTES = 16
 FRAME_BYTES_MIN = 512
 """More than any frame has beside the entries, request or piece that it carries."""
@@ -140,6 +143,12 @@ def sender_of(buf: Buffer, at: int) -> int:
 
 
 @kernel
+def features_of(buf: Buffer, at: int) -> int:
+    """The FEATURES of the member that sent the frame."""
+    return load_le32(buf, at + 8) >> 16
+
+
+@kernel
 def checksum(buf: Buffer, at: int, end: int) -> int:
     """Of a frame: its length, and all behind the checksum's place."""
     return crc32c(buf, at + 8, end - at - 8, crc32c(buf, at, 4, 0))
@@ -149,7 +158,7 @@ def checksum(buf: Buffer, at: int, end: int) -> int:
 def seal(buf: Buffer, at: int, end: int, kind: int, sender: int) -> int:
     """Write the header of a frame whose body is there. Returns ``end``."""
     store_le32(buf, at, end - at)
-    store_le64(buf, at + 8, kind | sender << 8)
+    store_le64(buf, at + 8, kind | sender << 8 | FEATURES << 16)
     store_le32(buf, at + 4, checksum(buf, at, end))
     return end
 

@@ -327,7 +327,7 @@ LONG_FIELD = b"\x00\x01a" + hpack.string(b"x" * 33_000, False)
     [
         (fields_block(methods.PUT.path, b"GET"), b"", {b":status": b"415"}),
         (fields_block(methods.PUT.path, media=b"text/html"), b"", {b":status": b"415"}),
-        (fields_block("/etcdserverpb.Auth/AuthEnable"), framed(b""), {b"grpc-status": b"12"}),
+        (fields_block("/etcdserverpb.Cluster/MemberAdd"), framed(b""), {b"grpc-status": b"12"}),
         (fields_block(methods.PUT.path), b"\1\0\0\0\0", {b"grpc-status": b"12"}),
         (fields_block(methods.PUT.path), b"\7\0\0\0\0", {b"grpc-status": b"13"}),
         (fields_block(methods.PUT.path), b"", {b"grpc-status": b"13"}),

@@ -6,6 +6,7 @@ from tests.naive.crc32c import crc32c
 
 HELLO, MESSAGE, FORWARD, FORWARD_REFUSED = 1, 2, 3, 4
 LEASE_ASK, LEASE_ANSWER, SNAPSHOT_CHUNK, SNAPSHOT_WANTED = 5, 6, 7, 8
+FEATURES = 1
 
 MESSAGE_FIELDS = [
     *("kind", "to", "term", "boot", "index", "log_term", "commit", "reject"),
@@ -17,7 +18,7 @@ def frame(kind: int, sender: int, numbers: list[int], data: bytes = b"") -> byte
     """A whole frame."""
     body = struct.pack(f"<{len(numbers)}q", *numbers) + data
     size = struct.pack("<I", 16 + len(body))
-    rest = struct.pack("<BBHI", kind, sender, 0, 0) + body
+    rest = struct.pack("<BBHI", kind, sender, FEATURES, 0) + body
     return size + struct.pack("<I", crc32c(size + rest)) + rest
 
 

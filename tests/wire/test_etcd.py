@@ -268,7 +268,8 @@ def expected(method: int, authority: bytes = b"10.0.0.1:2379") -> dict[bytes, by
 
 
 def test_paths_are_etcds() -> None:
-    for method in Method:
+    """The Auth service is checked with etcdctl, in tests/store/like_etcd."""
+    for method in list(Method)[: etcd_methods.FIRST_AUTH]:
         assert etcd_methods.PATHS[method].decode() == getattr(methods, method.name).path
 
 

@@ -24,7 +24,7 @@ from kvbench.wire.etcd_methods import Method
 from kvbench.wire.protobuf import write_varint_field
 
 NO_SPACE, TOO_MANY_REQUESTS = int(StoreError.NO_SPACE), int(StoreError.TOO_MANY_REQUESTS)
-_METHOD = np.array([-1, *(int(Method[kind.name]) for kind in list(EntryKind)[1:])], np.int64)
+_METHOD = np.array([-1, *(int(Method[kind.name]) for kind in list(EntryKind)[1:-1])], np.int64)
 """int64[EntryKind]: the method whose request it is."""
 ALARM_EVERY_NS = 1_000_000_000
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1

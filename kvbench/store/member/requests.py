@@ -27,7 +27,7 @@ NOSPACE_BIT = 1
 
 def _entry_kinds() -> np.ndarray:
     kinds = np.full(METHODS, -1, np.int64)
-    for kind in list(EntryKind)[1:]:
+    for kind in list(EntryKind)[1:-1]:
         kinds[Method[kind.name]] = kind
     return kinds
 

@@ -68,6 +68,9 @@ class PythonCalls:
             stream.join()
 
     def _answer(self, asked: Asked) -> None:
+        if asked.what not in handlers:
+            self._refuse(asked, StoreError.UNIMPLEMENTED)
+            return
         try:
             handlers[asked.what](self, asked)
         except ValueError:
