@@ -13,7 +13,7 @@ import numpy.typing as npt
 
 from kvbench.grpc_server.memory import reserve, reserve_table
 from kvbench.jit import bundle
-from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, dtype_of, new_table
+from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, new_table
 from kvbench.net.net_records import EVENT_BYTES
 from kvbench.wire import etcd_methods, grpc, grpc_pool, http2_records
 from kvbench.wire.http2_records import FRAME_BYTES_MAX, FRAME_HEADER_BYTES
@@ -139,9 +139,6 @@ class Link(TypedDict):
     bytes_sent: Int64
 
 
-LINK = dtype_of(Link)
-
-
 class Call(grpc.Assembly):
     """A call on a stream, with its message under way."""
 
@@ -167,9 +164,6 @@ class Call(grpc.Assembly):
     begun_ns: Int64
     kept_at: Int64  # its request, in the pool, where it may have to be offered again; -1: not kept
     kept_bytes: Int64
-
-
-CALL = dtype_of(Call)
 
 
 class SharedState(TypedDict):
@@ -229,9 +223,6 @@ class SharedState(TypedDict):
     text: Annotated[Buffer, np.uint8, TEXT_BYTES_MAX]
     http2: http2_records.Http2Shared
     settings: http2_records.Http2  # of a new connection
-
-
-END = dtype_of(SharedState)
 
 
 @bundle

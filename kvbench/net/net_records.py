@@ -2,7 +2,7 @@
 
 import platform
 from enum import IntEnum
-from typing import NamedTuple, TypedDict
+from typing import NamedTuple, Protocol, TypedDict
 
 import numpy as np
 import numpy.typing as npt
@@ -55,6 +55,22 @@ CONNECTION = dtype_of(Connection)
 
 ADDRESS_BYTES = 28
 """Size of the larger socket address (sockaddr_in6)."""
+
+
+class Poller(Protocol):
+    """What the epoll functions need of a bundle. Net has it, and so do a server's connections."""
+
+    @property
+    def events(self) -> Buffer:
+        """Room for the events of one wait."""
+
+    @property
+    def scratch(self) -> Buffer:
+        """Room for the arguments of a system call."""
+
+    @property
+    def epoll(self) -> npt.NDArray[np.int32]:
+        """The descriptor."""
 
 
 @bundle

@@ -91,9 +91,6 @@ class Lease(TypedDict):
     bucket: Int64  # 1 + slot: first of this bucket (which has nothing to do with this lease), 0: none
 
 
-LEASE = dtype_of(Lease)
-
-
 class Query(TypedDict):
     """A range request, and what was found."""
 
@@ -118,9 +115,6 @@ class Query(TypedDict):
     more: Int64
 
 
-QUERY = dtype_of(Query)
-
-
 class TxnOp(TypedDict):
     """A transaction flattened: each transaction before its comparisons, those before its operations, in order."""
 
@@ -139,9 +133,6 @@ class TxnOp(TypedDict):
     end_at: Int64
     end_bytes: Int64
     opened_at: Int64  # of a transaction: where its response began
-
-
-TXN_OP = dtype_of(TxnOp)
 
 
 class Watcher(TypedDict):
@@ -182,9 +173,6 @@ class Watcher(TypedDict):
     bucket: Int64  # 1 + watcher: first of this bucket, 0: none
 
 
-WATCHER = dtype_of(Watcher)
-
-
 class WatchStream(TypedDict):
     """One Watch call with its watchers."""
 
@@ -195,9 +183,6 @@ class WatchStream(TypedDict):
     waiting: Int64  # watchers that a progress answer waits for
     progress_revision: Int64  # what that answer will say
     next_free: Int64
-
-
-STREAM = dtype_of(WatchStream)
 
 
 class Subject(TypedDict):
@@ -225,9 +210,6 @@ class Subject(TypedDict):
     reach: Int64  # that subject at or below it whose range ends last
 
 
-SUBJECT = dtype_of(Subject)
-
-
 class Batch(TypedDict):
     """What goes into one response of a watcher."""
 
@@ -242,9 +224,6 @@ class Batch(TypedDict):
     revisions: Int64  # that are whole in the fragments so far
 
 
-BATCH = dtype_of(Batch)
-
-
 class Alarm(TypedDict):
     """An alarm raised; kind 0: none."""
 
@@ -252,7 +231,6 @@ class Alarm(TypedDict):
     kind: Int64
 
 
-ALARM = dtype_of(Alarm)
 ALARMS_MAX = 16
 
 
@@ -362,9 +340,6 @@ class StoreState(TypedDict):
     chain: Annotated[Numbers, np.int64, CHAIN_EVENTS]  # versions of one key, newest first
     batch: Batch
     stack: Annotated[Numbers, np.int64, 4 * TXN_DEPTH_MAX]
-
-
-STORE = dtype_of(StoreState)
 
 
 @bundle

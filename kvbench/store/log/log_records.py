@@ -148,9 +148,6 @@ class EntryPlace(TypedDict):
     term: Int64
 
 
-ENTRY_PLACE = dtype_of(EntryPlace)
-
-
 class Segment(TypedDict):
     """A segment; segment n lies at n % capacity."""
 
@@ -161,9 +158,6 @@ class Segment(TypedDict):
     seed: Int64
 
 
-SEGMENT = dtype_of(Segment)
-
-
 class Landmark(TypedDict):
     """Where on disk an entry's record is. The first entry of each segment has one, and one every ``landmark_bytes``."""
 
@@ -171,9 +165,6 @@ class Landmark(TypedDict):
     number: Int64  # segment
     offset: Int64
     previous_checksum: Int64  # of the record before, which seeds this one's content checksum
-
-
-LANDMARK = dtype_of(Landmark)
 
 
 class LogState(TypedDict):
@@ -232,9 +223,6 @@ class LogState(TypedDict):
     snapshot_index: Int64
     snapshot_term: Int64
     snapshot_met: Int64  # the term of the log's entry ``snapshot_index``, 0: not met
-
-
-LOG = dtype_of(LogState)
 
 
 @bundle

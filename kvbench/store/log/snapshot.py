@@ -7,7 +7,7 @@ the store's business.
 from typing import TypedDict
 
 from kvbench.jit import kernel
-from kvbench.jit.records import Buffer, Int64, Table, dtype_of, new_table
+from kvbench.jit.records import Buffer, Int64, Table, new_table
 from kvbench.rt.buffer import load_le32, load_le64, store_le32, store_le64
 from kvbench.rt.crc32c import crc32c
 from kvbench.store.log.log_records import BAD_CONTENT, BAD_HEADER, FORMAT, NEWER_FORMAT
@@ -35,9 +35,6 @@ class SnapshotStream(TypedDict):
     frame_at: Int64  # reading: the frame's payload in the buffer
     frame_bytes: Int64
     finished: Int64  # reading: 1 once the trailer was read; nothing follows it
-
-
-STREAM = dtype_of(SnapshotStream)
 
 
 def new_stream(frame_bytes_max: int = 1 << 20) -> Table[SnapshotStream]:

@@ -106,9 +106,6 @@ class Reply(TypedDict):
     values: Annotated[Numbers, np.int64, 4]  # of commands: see CommandKind
 
 
-REPLY = dtype_of(Reply)
-
-
 class CommandKind(IntEnum):
     """Commands from Python (a hash, a snapshot, handing over, stopping), and what their REPLY's ``values`` hold."""
 
@@ -137,9 +134,6 @@ class Command(TypedDict):
     deadline_ns: Int64
 
 
-COMMAND = dtype_of(Command)
-
-
 class Pending(TypedDict):
     """A client's request that waits for its entry to be applied, or for the leader to answer about a lease."""
 
@@ -152,9 +146,6 @@ class Pending(TypedDict):
     keys: Int64
     bytes: Int64  # of what the leader keeps room for
     deadline_ns: Int64
-
-
-PENDING = dtype_of(Pending)
 
 
 class WaitingRead(TypedDict):
@@ -173,9 +164,6 @@ class WaitingRead(TypedDict):
     ttl_s: Int64  # remaining time to live as the leader said; ASK: to be found here, where the leader is
     keys: Int64  # LEASE_TIME_TO_LIVE: 1: its keys are wanted too
     deadline_ns: Int64
-
-
-WAITING_READ = dtype_of(WaitingRead)
 
 
 class PeerLink(TypedDict):
@@ -199,9 +187,6 @@ class PeerLink(TypedDict):
     snapshot_waits: Int64  # ticks since it asked last
 
 
-LINK = dtype_of(PeerLink)
-
-
 class Issued(TypedDict):
     """A disk command that is not answered yet."""
 
@@ -210,9 +195,6 @@ class Issued(TypedDict):
     a: Int64  # see Purpose
     file: Int64
     number: Int64
-
-
-ISSUED = dtype_of(Issued)
 
 
 class Purpose(IntEnum):
@@ -404,9 +386,6 @@ class NodeState(TypedDict):
     alarm_rest: Int64  # ticks since that alarm was last seen
     create_retry_ns: Int64
     alarm_ns: Int64
-
-
-NODE = dtype_of(NodeState)
 
 
 class Statistics(TypedDict):

@@ -48,9 +48,8 @@ class Simulator:
     def run(self, seed: int) -> Outcome:
         """Run a seed to its end."""
         world = self.world
-        for array in (world.state, world.members, world.clients, world.files, world.committed, world.history):
-            array[:] = np.zeros(1, array.dtype)
-        for array in (world.answers, world.watching):
+        tables = (world.state, world.members, world.clients, world.files, world.history, world.answers, world.watching)
+        for array in (*tables, world.committed):
             array[:] = np.zeros(1, array.dtype)
         events.begin(world, seed)
         members = int(world.state[0]["options"]["members"])

@@ -164,9 +164,6 @@ class Options(TypedDict):
     watchers: Int64  # clients that watch
 
 
-OPTIONS = dtype_of(Options)
-
-
 class WorldState(TypedDict):
     seed: Int64
     draws: Int64
@@ -198,9 +195,6 @@ class WorldState(TypedDict):
     cut: Annotated[Numbers, np.int64, MEMBERS_MAX * MEMBERS_MAX]  # 1: the link loses everything
 
 
-WORLD = dtype_of(WorldState)
-
-
 class Event(TypedDict):
     at_ns: Int64
     order: Int64
@@ -208,9 +202,6 @@ class Event(TypedDict):
     member: Int64
     a: Int64
     b: Int64
-
-
-EVENT = dtype_of(Event)
 
 
 class SimMember(TypedDict):
@@ -232,9 +223,6 @@ class SimMember(TypedDict):
     queue_count: Annotated[Numbers, np.int64, QUEUES]
 
 
-MEMBER = dtype_of(SimMember)
-
-
 class SimFile(TypedDict):
     """A file of a simulated disk; its bytes lie in the slot of the same position."""
 
@@ -242,9 +230,6 @@ class SimFile(TypedDict):
     number: Int64
     bytes: Int64  # its length
     durable_bytes: Int64
-
-
-FILE = dtype_of(SimFile)
 
 
 class Packet(TypedDict):
@@ -267,9 +252,6 @@ class Answer(TypedDict):
     bytes: Int64
 
 
-ANSWER = dtype_of(Answer)
-
-
 class WatchClient(TypedDict):
     """A client that watches."""
 
@@ -284,9 +266,6 @@ class WatchClient(TypedDict):
     key: Int64
     next: Int64  # the first revision that it has not had; 0: from now on
     span: Int64  # its row of ``spans``
-
-
-WATCHING = dtype_of(WatchClient)
 
 
 class Client(TypedDict):
