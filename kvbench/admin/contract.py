@@ -1,6 +1,6 @@
 """What can be asked of a target before and after a run, whatever it is: count and delete keys, who leads, alarms."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -43,6 +43,9 @@ class Admin(Protocol):
 
     def count_keys(self, prefix: str) -> int:
         """How many keys begin with ``prefix``."""
+
+    def names_below(self, prefix: str) -> Iterator[str]:
+        """Every key under ``prefix``, which ends in a slash, without the prefix."""
 
     def prepare_prefix(self, prefix: str) -> tuple[str, ...]:
         """Create what must stand before keys can (ZooKeeper: the parent znodes). Returns what was created here."""

@@ -1,7 +1,7 @@
 """Administrative calls of etcd and of what speaks its API, over grpcio."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -103,6 +103,17 @@ class EtcdAdmin:
         key = prefix.encode()
         request = messages.RangeRequest(key=key or b"\x00", range_end=prefix_end(key), count_only=True)
         return int(self._call(methods.RANGE, request, f"counting the keys under {prefix!r}").count)
+
+    def names_below(self, prefix: str) -> Iterator[str]:
+        """Every key under ``prefix``, without the prefix, read page by page."""
+        start = prefix.encode()
+        request = messages.RangeRequest(key=start, range_end=prefix_end(start), limit=DELETE_BATCH, keys_only=True)
+        while True:
+            page = self._call(methods.RANGE, request, f"listing the keys under {prefix!r}")
+            yield from (each.key.removeprefix(start).decode(errors="replace") for each in page.kvs)
+            if not page.more:
+                return
+            request.key = page.kvs[-1].key + b"\x00"
 
     def prepare_prefix(self, prefix: str) -> tuple[str, ...]:
         """etcd's keys need no parents."""

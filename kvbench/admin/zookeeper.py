@@ -2,7 +2,7 @@
 
 import logging
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from kazoo.exceptions import (
@@ -146,6 +146,18 @@ class ZooKeeperAdmin:
         """How many znodes lie under the prefix, at any depth (before 3.6: directly)."""
         parent, stem = split_prefix(prefix)
         return self._try(f"counting the znodes under {prefix!r}", lambda client: _count(client, parent, stem))
+
+    def names_below(self, prefix: str) -> Iterator[str]:
+        """The path of every znode under ``prefix``, relative to it."""
+        total = self.count_keys(prefix)
+        if not total:
+            return
+        parent, _ = split_prefix(prefix)
+        children = self._try(f"listing the znodes under {prefix!r}", lambda client: client.get_children(parent))
+        yield from children
+        if total > len(children):
+            for child in children:
+                yield from (f"{child}/{name}" for name in self.names_below(f"{prefix}{child}/"))
 
     def prepare_prefix(self, prefix: str) -> tuple[str, ...]:
         """Create the parents of the prefix's keys. Returns those that did not exist, from the top."""

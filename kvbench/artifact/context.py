@@ -19,6 +19,8 @@ class RunContext:
     clients: int = 0
     connections: int = 0
     think_time_s: float = 0.0
+    max_rate_ops_s: float = 0.0
+    """0: no cap."""
     open_loop: frozenset[str] = frozenset()
     """Names of the phases whose requests are due by a schedule."""
     measured: frozenset[str] | None = None
@@ -55,6 +57,7 @@ def from_manifest(manifest: Mapping[str, Any]) -> RunContext:
         clients=int(plan.get("clients", 0)),
         connections=int(plan.get("connections", 0)),
         think_time_s=float(plan.get("think_time_s", 0.0)),
+        max_rate_ops_s=float(plan.get("max_rate_ops_s", 0.0)),
         open_loop=frozenset(phase["name"] for phase in phases if phase.get("arrival", "closed") != "closed"),
         measured=frozenset(phase["name"] for phase in phases if phase.get("measured", True)) if phases else None,
         cpus=int(machine.get("cpus") or machine.get("cores") or 0),

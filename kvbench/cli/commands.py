@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from kvbench import __version__
+from kvbench.cli.paths import UserPath
 
 CONTEXT = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
 
@@ -43,7 +44,7 @@ def kvbench() -> None:
               help="How often to run each target: in random order, with fresh servers each time.")  # fmt: skip
 @click.option("--set", "settings", multiple=True, metavar="KEY=VALUE",
               help="Change a value of the workload: load.clients=100, phases.measure.duration_s=5.")  # fmt: skip
-@click.option("--out", type=click.Path(path_type=Path), default=None,
+@click.option("--out", type=UserPath(), default=None,
               help="Folder for the results; has to be empty.  [default: results/WORKLOAD/DATE-TIME]")  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="Print summary.json to standard output and nothing else.")
 @click.option("--engine", type=click.Choice(["fast", "grpcio"]), default="fast", show_default=True,
@@ -122,8 +123,8 @@ def list_command(operations: bool, show: str | None, as_json: bool) -> None:
 
 @kvbench.command(short_help="A page with charts from results.")
 @click.argument("folders", nargs=-1, required=True, metavar="FOLDER...",
-                type=click.Path(path_type=Path, exists=True, file_okay=False))  # fmt: skip
-@click.option("--out", type=click.Path(path_type=Path), default=None,
+                type=UserPath(exists=True, file_okay=False))  # fmt: skip
+@click.option("--out", type=UserPath(), default=None,
               help="Folder for the page and its charts.  [default: report, in the first FOLDER]")  # fmt: skip
 def report(folders: tuple[Path, ...], out: Path | None) -> None:
     """Make a page with charts from the results in FOLDER; of several, one page that compares them.
@@ -136,13 +137,13 @@ def report(folders: tuple[Path, ...], out: Path | None) -> None:
 
 
 @kvbench.command(short_help="Results for other tools.")
-@click.argument("folder", type=click.Path(path_type=Path, exists=True, file_okay=False))
+@click.argument("folder", type=UserPath(exists=True, file_okay=False))
 @click.option("--format", "name", required=True,
               type=click.Choice(["csv", "pods-csv", "hgrm", "benchfmt", "pytest-benchmark", "github-action-benchmark",
                                  "openmetrics"]),
               help="csv: a row per run; pods-csv: the queue and the nodes over time; "
                    "hgrm: HdrHistogram's plotter; benchfmt: Go's benchstat.")  # fmt: skip
-@click.option("--out", type=click.Path(path_type=Path), default=None,
+@click.option("--out", type=UserPath(), default=None,
               help="Folder for the files; - prints the text itself.  [default: FOLDER/export]")  # fmt: skip
 def export(folder: Path, name: str, out: Path | None) -> None:
     """Write the results in FOLDER as other tools read them."""
@@ -153,7 +154,7 @@ def export(folder: Path, name: str, out: Path | None) -> None:
 
 @kvbench.command(short_help="Stored results side by side.")
 @click.argument("folders", nargs=-1, required=True, metavar="FOLDER...",
-                type=click.Path(path_type=Path, exists=True))  # fmt: skip
+                type=UserPath(exists=True))  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="As JSON; times in ns, sizes in bytes.")
 def compare(folders: tuple[Path, ...], as_json: bool) -> None:
     """Compare the targets in results of `kvbench run`: all figures, and their ratios to the first target.
@@ -183,11 +184,11 @@ def compare(folders: tuple[Path, ...], as_json: bool) -> None:
               help="One side after the other, each with the whole workload: for unlike stores, snapshots, stalls and"
                    " memory.  [default: both up, the load alternates]")  # fmt: skip
 @click.option("--set", "settings", multiple=True, metavar="KEY=VALUE", help="Change a value of the workload.")
-@click.option("--out", type=click.Path(path_type=Path), default=None,
+@click.option("--out", type=UserPath(), default=None,
               help="Folder for the runs; has to be empty.  [default: results/gate-WORKLOAD/DATE-TIME]")  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="Print the verdict as JSON and nothing else.")
-@click.option("--junit", type=click.Path(path_type=Path, dir_okay=False), default=None, help="Write it as JUnit XML.")
-@click.option("--markdown", type=click.Path(path_type=Path, dir_okay=False), default=None,
+@click.option("--junit", type=UserPath(dir_okay=False), default=None, help="Write it as JUnit XML.")
+@click.option("--markdown", type=UserPath(dir_okay=False), default=None,
               help="Write it as Markdown; into $GITHUB_STEP_SUMMARY it goes anyway.")  # fmt: skip
 @click.option("--inconclusive", type=click.Choice(["fail", "pass"]), default=None,
               help="pass: exit code 0 instead of 5, for a CI of red and green alone.  [default: fail]")  # fmt: skip
@@ -219,7 +220,7 @@ def gate(**options: object) -> int:
 @click.option("--quick", is_flag=True, help="Two blocks of short runs, for a try: no answer, and marked as such.")
 @click.option("--dry-run", is_flag=True, help="Print the runs, how long they take and how much disk; run nothing.")
 @click.option("--new", is_flag=True, help="Begin anew, even where an earlier one was interrupted.")
-@click.option("--out", type=click.Path(path_type=Path), default=None,
+@click.option("--out", type=UserPath(), default=None,
               help="Folder for the runs: an empty one, or that of the same study, which goes on there."
                    "  [default: results/STUDY/DATE-TIME]")  # fmt: skip
 @click.option("--readme", is_flag=True,
@@ -247,7 +248,7 @@ def study(**options: object) -> int:
               default=("etcd?members=3", "zookeeper?members=3", "raft?members=3"),
               help="As for `kvbench run`.")  # fmt: skip
 @click.option("--repeat", type=click.IntRange(1, 1000), default=1, show_default=True, help="Rounds of all runs.")
-@click.option("--out", type=click.Path(path_type=Path), default=None,
+@click.option("--out", type=UserPath(), default=None,
               help="Folder for the runs that were not well; the others leave nothing."
                    "  [default: results/check/DATE-TIME]")  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="Print each run's verdict as JSON and nothing else.")
@@ -257,7 +258,7 @@ def check(**options: object) -> int:
     """Run WORKLOADS (all that come along) against every target, cut short to seconds, each with a history that is
     checked. What is lost or wrong is shown with the smallest history that proves it.
 
-    
+    \b
     kvbench check --repeat 10
     Exit codes: 0 nothing lost, 4 something lost or wrong, 3 a run failed, 5 it could not be decided, 2 bad
     configuration, 130 interrupted.
@@ -269,7 +270,7 @@ def check(**options: object) -> int:
 
 @kvbench.command(short_help="Say what happened to a cluster that is being measured.")
 @click.argument("what", nargs=-1, required=True)
-@click.option("--run", type=click.Path(path_type=Path, exists=True, file_okay=False), default=None, metavar="FOLDER",
+@click.option("--run", type=UserPath(exists=True, file_okay=False), default=None, metavar="FOLDER",
               help="The results' folder of the run that is meant.  [default: the one under way]")  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="Print the event that the run made of it.")
 def mark(what: tuple[str, ...], run: Path | None, as_json: bool) -> None:
@@ -346,7 +347,7 @@ def calibrate(
 
 
 @kvbench.command(short_help="The built-in store: a server that speaks etcd's API.")
-@click.option("--data-dir", type=click.Path(path_type=Path), required=True, help="Folder of its data; made if need be.")
+@click.option("--data-dir", type=UserPath(), required=True, help="Folder of its data; made if need be.")
 @click.option("--listen", default="127.0.0.1:2379", show_default=True, metavar="HOST:PORT",
               help="For clients, for the other members and for HTTP (/metrics, /health, /version).")  # fmt: skip
 @click.option("--members", type=click.Choice(["1", "3", "5"]), default="1", show_default=True,
@@ -406,7 +407,7 @@ def snapshot() -> None:
 
 
 @snapshot.command("save", short_help="Save all data of a running member to FILE.")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.argument("file", type=UserPath(dir_okay=False))
 @click.option("--endpoint", default="127.0.0.1:2379", show_default=True, metavar="HOST:PORT",
               help="A member of the store; a follower may lag a little behind.")  # fmt: skip
 def snapshot_save(file: Path, endpoint: str) -> None:
@@ -417,7 +418,7 @@ def snapshot_save(file: Path, endpoint: str) -> None:
 
 
 @snapshot.command("status")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.argument("file", type=UserPath(dir_okay=False))
 @click.option("--json", "as_json", is_flag=True, help="As JSON, with the names that etcdutl has.")
 def snapshot_status(file: Path, as_json: bool) -> None:
     """Check all of FILE, and say what is in it. The hash is the one that HashKV gives for that data."""
@@ -427,8 +428,8 @@ def snapshot_status(file: Path, as_json: bool) -> None:
 
 
 @snapshot.command("restore")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@click.option("--data-dir", type=click.Path(path_type=Path), required=True, help="The new folder; must not exist.")
+@click.argument("file", type=UserPath(dir_okay=False))
+@click.option("--data-dir", type=UserPath(), required=True, help="The new folder; must not exist.")
 @click.option("--listen", default="127.0.0.1:2379", show_default=True, metavar="HOST:PORT",
               help="As `kvbench serve` will be given it.")  # fmt: skip
 @click.option("--members", type=click.Choice(["1", "3", "5"]), default="1", show_default=True,
@@ -455,7 +456,7 @@ def snapshot_restore(file: Path, members: str, member: int | None, **options: ob
 
 @kvbench.command(short_help="Is this machine fit to measure on?")
 @click.option("--json", "as_json", is_flag=True, help="As JSON.")
-@click.option("--results", type=click.Path(path_type=Path), default=Path("results"), show_default=True,
+@click.option("--results", type=UserPath(), default=Path("results"), show_default=True,
               help="The folder that results will go to.")  # fmt: skip
 def doctor(as_json: bool, results: Path) -> None:
     """Is this machine fit to measure on? Each line says ok, warn or bad, and the remedy. The exit code is 0."""

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kvbench.config.faults import CLIENT, faults_of, rules_of
+from kvbench.config.rate_cap import capped
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Table
 from kvbench.config.workload_keys import GATE, KEYS, LOAD, OPERATION, OPERATION_KEYS, PHASE, TOP, VALUES, WATCH
@@ -110,7 +111,7 @@ def load_workload(name: str | os.PathLike[str], settings: Sequence[str] = ()) ->
     _check_top_names(top)
     top.table("gate", GATE)
     question, description = " ".join(top.text("question").split()), top.text("description").strip()
-    plan = _plan(top)
+    plan = capped(_plan(top), top.table("load", LOAD).number("max_rate_ops_s"))
     faults = faults_of(top, plan.phases)
     return Workload(path.stem, question, plan, description, path, tuple(settings), tuple(document.notes), faults=faults)
 
@@ -123,6 +124,8 @@ def effective(workload: Workload) -> dict[str, Any]:
     # Only what is set: results of versions without these keys stay comparable.
     if workload.plan.rules != Rules():
         plan["rules"] = rules
+    if not workload.plan.max_rate_ops_s:
+        plan.pop("max_rate_ops_s")
     if workload.faults:
         plan["faults"] = [fault.describe() for fault in sorted(workload.faults, key=lambda fault: fault.at_s)]
     if not workload.plan.check:

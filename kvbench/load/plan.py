@@ -3,6 +3,7 @@
 ``config`` builds a Plan from a workload's TOML; ``load.engine`` and ``load.grpcio.engine`` carry it out.
 """
 
+import math
 from dataclasses import dataclass, field
 
 from kvbench.ops.kinds import Kind
@@ -112,6 +113,8 @@ class Plan:
     """Closed loop: requests in flight at most. Clients are dealt to connections in turn."""
     connections: int = 100
     think_time_s: float = 0.0
+    max_rate_ops_s: float = 0.0
+    """Cap on the operations per second of closed loops, and on the writes of pod workloads; 0: none."""
     timeout_s: float = 10.0
     in_flight_max: int = 0
     """Open loop: most requests in flight; 0: the engine's table size, 65,536, said in the result when reached."""
@@ -134,3 +137,8 @@ class Plan:
     """Whether to keep a history of all requests, from which the run can say whether anything was lost."""
     user: str = ""
     password: str = field(default="", repr=False)
+
+    @property
+    def pace_ns(self) -> int:
+        """The interval between requests at ``max_rate_ops_s``; 0 without a cap."""
+        return math.ceil(1e9 / self.max_rate_ops_s) if self.max_rate_ops_s else 0

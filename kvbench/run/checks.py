@@ -89,12 +89,17 @@ def check_runnable(request: RunRequest, progress: Progress = silent) -> None:
         )
         if problem:
             raise ConfigError(f"--target {target.text}: {problem}")
+    plan = request.workload.plan
+    connections = plan.connections + watch_connections(plan, 0, 1)
+    allow_connections(connections)
     for target in request.targets:
         if check_startable(target.spec, progress) is None:
             # Asks every member for its version: one that does not answer, or a certificate that cannot be read.
-            ExistingCluster(target.spec).stop()
-    plan = request.workload.plan
-    allow_connections(plan.connections + watch_connections(plan, 0, 1))
+            cluster = ExistingCluster(target.spec)
+            try:
+                cluster.require_connections(connections)
+            finally:
+                cluster.stop()
 
 
 def check_engine(engine: str, processes: int, target: Target) -> None:

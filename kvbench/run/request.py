@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Protocol
 
 from kvbench.config.workload import Workload
+from kvbench.run.stop_rules import StopRule
 from kvbench.targets.spec import TargetSpec
 
 
@@ -52,6 +53,7 @@ class RunRequest:
     seed: int = 1
     """Of the targets' order; the n-th repeat loads with the plan's seed + n - 1, the same for every target."""
     keep_data: bool = False
+    stop_rules: tuple[StopRule, ...] = ()
     command: tuple[str, ...] = ()
     """The command line, for the manifest."""
     data: Path | None = None
@@ -66,6 +68,8 @@ class RunFailure(Exception):
     what: str
     remedy: str = ""
     log_tail: str = field(default="", repr=False)
+    ends_all: bool = False
+    """Whether the remaining runs must not be made either."""
 
     def __str__(self) -> str:
         return self.what
