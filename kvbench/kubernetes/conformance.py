@@ -37,7 +37,7 @@ from kvbench.targets.kubernetes_files import read_configuration
 from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
 
-KERNELS = Group("what judges schedulers", "kubernetes.judging", "compile_kernels")
+KERNELS = Group("what judges schedulers", "kubernetes.conformance", "compile_kernels")
 ANSWER_S = 60.0
 CACHED = "cache_size"
 

@@ -6,24 +6,25 @@ from typing import Any
 
 import numpy as np
 
+from kvbench.jit.records import Numbers, new_table
 from kvbench.sched.kept import CHANGED, SLOTS, tiles
 from kvbench.sched.labels import NodeLabels
-from kvbench.sched.matching import all_hold
+from kvbench.sched.matching import all_hold, pinned_names
 from kvbench.sched.objects import DEFAULT_CPU, DEFAULT_MEMORY, Budget, Node, Pod
 from kvbench.sched.placing import refresh_all
 from kvbench.sched.rules import Rules, rule_table, share_table
 from kvbench.sched.state import (
-    GENERAL,
     MEMORY_MAX,
     NODES_MAX,
-    ROW,
     Budgets,
     Column,
     Engine,
     Fast,
+    General,
     Kept,
     Nodes,
     Pods,
+    Row,
     Rows,
     Specs,
     State,
@@ -61,7 +62,7 @@ def resource_names(nodes: Iterable[Node], specs: Iterable[Pod]) -> list[str]:
     return ["cpu", "memory", *sorted(others - {"cpu", "memory"})]
 
 
-def new_state(nodes: Sequence[Node], specs: Sequence[Pod], spec_of: Column, options: Options) -> State:
+def new_state(nodes: Sequence[Node], specs: Sequence[Pod], spec_of: Numbers, options: Options) -> State:
     """All pods pending. ``nodes`` are in the order in which they are searched, ``spec_of`` is by pod.
 
     Raises ClusterError when there are no nodes, or more of something than fits.
@@ -72,7 +73,7 @@ def new_state(nodes: Sequence[Node], specs: Sequence[Pod], spec_of: Column, opti
     kinds, kind_of = without_requests(specs)
     views, view_of = new_views(kinds, labels)
     rows, rule_starts, share_starts = new_rows(kinds, labels)
-    general = np.zeros(1, GENERAL)
+    general = new_table(General, 1)
     general["engine"], general["nodes"], general["resources"] = options.engine, len(nodes), len(resources)
     general["percentage"], general["most_allocated"] = options.percentage, options.most_allocated
     general["preemption"], general["seed"] = options.preemption, options.seed
@@ -163,7 +164,7 @@ def new_rows(kinds: Sequence[Pod], labels: NodeLabels) -> tuple[Rows, Column, Co
     own = [rules.own(pod, labels.selected(pod)) if pod.spreads else rules.own(pod, EVERYWHERE) for pod in kinds]
     by_kind = [[*mine, *theirs] for mine, theirs in zip(own, rules.others(kinds), strict=True)]
     shares = [rules.shares(pod) for pod in kinds]
-    row = np.zeros(max(len(rules.rows), 1), ROW)
+    row = new_table(Row, max(len(rules.rows), 1))
     domains = [int(domain.max(initial=-1)) + 1 for domain in rules.topologies]
     for position, (topology, _) in enumerate(rules.rows):
         row[position]["topology"], row[position]["domains"] = topology, domains[topology]
@@ -213,11 +214,11 @@ def new_nodes(nodes: Sequence[Node], resources: Sequence[str]) -> Nodes:
 
 def new_fast(nodes: int) -> Fast:
     """The columns of the engine kvbench, to be filled."""
-    kinds = (np.int64, np.int64, *(5 * (np.float32,)), np.int32)
+    kinds: tuple[Any, ...] = (np.int64, np.int64, *(5 * (np.float32,)), np.int32)
     return Fast(*(np.zeros(nodes, kind) for kind in kinds))
 
 
-def new_pods(spec_of: Column) -> Pods:
+def new_pods(spec_of: Numbers) -> Pods:
     """Pods on no node."""
     count = len(spec_of)
     return Pods(
@@ -251,13 +252,15 @@ def new_specs(
             named.get("memory", pod.containers * DEFAULT_MEMORY),
         )
     rule_starts, share_starts = begin
+    pinned = [[labels.names.get(name, NOWHERE) for name in pinned_names(pod)] for pod in specs]
     return Specs(
         request=request.reshape(-1),
         counted_cpu=counted[:, 0].copy(),
         counted_memory=counted[:, 1].copy(),
         priority=np.array([pod.priority for pod in specs], np.int64),
         preempts=np.array([pod.preempts for pod in specs], np.int64),
-        node=np.array([labels.names.get(pod.node_name, NOWHERE) if pod.node_name else -1 for pod in specs], np.int64),
+        node=np.array([nodes[0] if len(nodes) == 1 else -1 for nodes in pinned], np.int64),
+        pinned=np.array([len(nodes) - nodes.count(NOWHERE) for nodes in pinned], np.int64),
         view_of=view_of[kind_of],
         rules=rule_starts[kind_of],
         rules_end=rule_starts[kind_of + 1],

@@ -1,6 +1,5 @@
 """Nodes closed to further pods while decisions are made, and opened again. Pods that are there stay."""
 
-from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.sched.state import Engine, Reason, State
@@ -15,7 +14,7 @@ def set_closed(state: State, node: int, closed: int) -> None:
 
     A node that is cordoned from the start is not to be opened: it would be for pods that it was always closed to.
     """
-    general: Any = state.general[0]
+    general = state.general[0]
     before, after = UNSCHEDULABLE, FITS
     if closed == 1:
         before, after = FITS, UNSCHEDULABLE

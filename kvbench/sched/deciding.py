@@ -1,20 +1,21 @@
 """Pods taken from the queue, one after the other."""
 
-from typing import Any
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.sched import kept, plain, vector
+from kvbench.sched.filters import prepare, rejection
 from kvbench.sched.placing import put_on
 from kvbench.sched.preemption import make_room
-from kvbench.sched.state import Column, Engine, State
+from kvbench.sched.state import Engine, State
 
 KVBENCH = int(Engine.KVBENCH)
 
 
 @kernel
-def schedule(state: State, queue: Column, first: int, last: int) -> int:
+def schedule(state: State, queue: Numbers, first: int, last: int) -> int:
     """Place the pods ``queue[first:last]``. Returns the position of the first that fits nowhere, else ``last``."""
-    general: Any = state.general[0]
+    general = state.general[0]
     for at in range(first, last):
         pod = queue[at]
         spec = state.pods.spec[pod]
@@ -31,8 +32,23 @@ def schedule(state: State, queue: Column, first: int, last: int) -> int:
 @kernel
 def decide(state: State, spec: int) -> int:
     """The node for a pod of ``spec``, -1 when none fits. Places nothing."""
-    general: Any = state.general[0]
+    general = state.general[0]
     general["decisions"] += 1
+    node = choose(state, spec)
+    if state.specs.pinned[spec]:
+        # kube-scheduler advances by the nodes it looked at. That changes the order among equal scores, too.
+        general["next_node"] = (general["next_node"] + state.specs.pinned[spec]) % general["nodes"]
+        state.kept.seen[:] = -1
+    return node
+
+
+@kernel
+def choose(state: State, spec: int) -> int:
+    """Ask the engine, unless the pod names the only node that will do."""
+    general, only = state.general[0], state.specs.node[spec]
+    if only >= 0:
+        prepare(state, spec)
+        return int(only) if only < general["nodes"] and rejection(state, spec, only) == 0 else -1
     if general["engine"] != KVBENCH:
         return plain.choose(state, spec)
     if state.specs.slot[spec] >= 0:

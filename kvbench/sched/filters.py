@@ -1,6 +1,5 @@
 """Filters of one node, and what they need to know of all nodes."""
 
-from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.sched.state import Reason, RuleKind, State
@@ -9,7 +8,7 @@ PORT, SPREAD, AFFINITY, ANTI_AFFINITY = (
     int(each) for each in (RuleKind.PORT, RuleKind.SPREAD, RuleKind.AFFINITY, RuleKind.ANTI_AFFINITY)
 )
 SPREAD_SCORE = int(RuleKind.SPREAD_SCORE)
-FITS, UNSCHEDULABLE, NODE_NAME = int(Reason.FITS), int(Reason.UNSCHEDULABLE), int(Reason.NODE_NAME)
+FITS, NODE_NAME = int(Reason.FITS), int(Reason.NODE_NAME)
 PORTS, RESOURCES, SPREAD_LABEL, TOO_SKEWED = (
     int(each) for each in (Reason.PORTS, Reason.RESOURCES, Reason.SPREAD_LABEL, Reason.SPREAD)
 )
@@ -28,7 +27,7 @@ def prepare(state: State, spec: int) -> None:
     first, last = state.specs.rules[spec], state.specs.rules_end[spec]
     alone = 1
     for at in range(first, last):
-        rule: Any = state.rows.rules[at]
+        rule = state.rows.rules[at]
         if rule["kind"] == AFFINITY and (state.rows.row[rule["row"]]["sum"] > 0 or not rule["own"]):
             alone = 0
     for at in range(first, last):
@@ -42,8 +41,8 @@ def prepare(state: State, spec: int) -> None:
 @kernel
 def smallest(state: State, at: int) -> int:
     """The smallest count in a spread constraint's domains, 0 while there are fewer than it wants."""
-    rule: Any = state.rows.rules[at]
-    row: Any = state.rows.row[rule["row"]]
+    rule = state.rows.rules[at]
+    row = state.rows.row[rule["row"]]
     if row["domains"] == 0 or row["domains"] < rule["domains_min"]:
         return 0
     counts, first = state.rows.counts, row["first"]
@@ -58,8 +57,6 @@ def rejection(state: State, spec: int, node: int) -> int:
     """The Reason why a pod of ``spec`` cannot run on ``node`` as things are; 0 when it can. After ``prepare``."""
     nodes = state.general[0]["nodes"]
     reason = state.views.reason[state.specs.view_of[spec] * nodes + node]
-    if reason == UNSCHEDULABLE:
-        return UNSCHEDULABLE
     if state.specs.node[spec] >= 0 and state.specs.node[spec] != node:
         return NODE_NAME
     if reason != FITS:
@@ -96,7 +93,7 @@ def lacks_resources(state: State, spec: int, node: int) -> bool:
 @kernel
 def count_at(state: State, at: int, node: int) -> int:
     """What a rule's row counts in the node's domain; -1 where the node is in none."""
-    row: Any = state.rows.row[state.rows.rules[at]["row"]]
+    row = state.rows.row[state.rows.rules[at]["row"]]
     domain = state.rows.domain[row["topology"] * state.general[0]["nodes"] + node]
     return int(state.rows.counts[row["first"] + domain]) if domain >= 0 else -1
 
@@ -104,7 +101,7 @@ def count_at(state: State, at: int, node: int) -> int:
 @kernel
 def broken(state: State, at: int, node: int, least: int) -> int:
     """The Reason when a rule about other pods rejects a node."""
-    rule: Any = state.rows.rules[at]
+    rule = state.rows.rules[at]
     count = count_at(state, at, node)
     if rule["kind"] == SPREAD:
         if count < 0:

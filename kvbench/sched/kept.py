@@ -5,7 +5,6 @@ the best of them is found through the best of each tile. That holds for pods wit
 same nodes fit: where a node is filled or freed, all places in the heap behind it move, and all is worked out anew.
 """
 
-from typing import Any
 
 import numpy as np
 
@@ -14,7 +13,7 @@ from kvbench.sched import vector
 from kvbench.sched.filters import rejection
 from kvbench.sched.plain import wanted
 from kvbench.sched.scores import resource_score, view_score
-from kvbench.sched.state import Column, State
+from kvbench.sched.state import Int32s, State
 from kvbench.sched.vector import MASK, SHIFT
 
 SLOTS = 64
@@ -29,7 +28,7 @@ CHANGES_MAX = 256
 @kernel
 def choose(state: State, spec: int) -> int:
     """The node for a pod of ``spec``, -1 when none fits; ``spec`` has a slot."""
-    general: Any = state.general[0]
+    general = state.general[0]
     if wanted(general["nodes"], general["percentage"]) < general["nodes"]:
         return vector.choose(state, spec)
     slot = state.specs.slot[spec]
@@ -82,7 +81,7 @@ def set_key(state: State, slot: int, node: int, key: int) -> None:
 
 
 @kernel
-def highest(keys: Column) -> int:
+def highest(keys: Int32s) -> int:
     """The greatest key."""
     found = np.int32(-1)
     for at in range(len(keys)):
@@ -126,7 +125,7 @@ def top(state: State, slot: int) -> int:
 @kernel
 def keep(state: State, slot: int) -> None:
     """Take over what a decision about all nodes has found out."""
-    general: Any = state.general[0]
+    general = state.general[0]
     nodes, work, kept = general["nodes"], state.work, state.kept
     fits, resources, total, rank = work.fits, work.resources, work.total, work.rank
     keys = kept.keys[slot * nodes : (slot + 1) * nodes]

@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.sched.matching import KEEPS_OFF, holds, tolerates
+from kvbench.sched.matching import holds, keeps_off, pinned_names, tolerates
 from kvbench.sched.objects import (
     NAME_FIELD,
     REGION,
@@ -105,11 +105,17 @@ class NodeLabels:
             taints, unschedulable = kind
             if unschedulable and not tolerates(pod.tolerations, cordon):
                 return Reason.UNSCHEDULABLE
-            kept_off = any(each.effect in KEEPS_OFF and not tolerates(pod.tolerations, each) for each in taints)
-            return Reason.TAINT if kept_off else Reason.FITS
+            return Reason.TAINT if keeps_off(taints, pod) else Reason.FITS
 
         found = self._taints.where(rejected, np.uint8)
-        return np.where((found == Reason.FITS) & ~selected, np.uint8(Reason.NODE_AFFINITY), found)
+        found[(found == Reason.FITS) & ~selected] = Reason.NODE_AFFINITY
+        if names := pinned_names(pod):
+            found[self.label(NAME_FIELD).where(lambda name: name not in names)] = Reason.NODE_NAME
+        return found
+
+    def tolerated(self, pod: Pod) -> Column:
+        """Nodes whose taints allow the pod."""
+        return self._taints.where(lambda kind: not keeps_off(kind[0], pod))
 
     def avoided(self, pod: Pod) -> Column:
         """How many taints say that the pod had better not come."""

@@ -6,7 +6,7 @@ Called while columns are made, never for a decision.
 import re
 from collections.abc import Iterable, Mapping
 
-from kvbench.sched.objects import HostPort, PodTerm, Requirement, Requirements, Taint, Toleration
+from kvbench.sched.objects import NAME_FIELD, HostPort, Pod, PodTerm, Requirement, Requirements, Taint, Toleration
 
 ANY_ADDRESS = "0.0.0.0"
 KEEPS_OFF = ("NoSchedule", "NoExecute")
@@ -64,3 +64,21 @@ def ports_conflict(one: HostPort, other: HostPort) -> bool:
     if (one.port, one.protocol) != (other.port, other.protocol):
         return False
     return one.ip == other.ip or ANY_ADDRESS in (one.ip, other.ip)
+
+
+def keeps_off(taints: Iterable[Taint], pod: Pod) -> bool:
+    """Whether one of the taints forbids placing ``pod``."""
+    return any(each.effect in KEEPS_OFF and not tolerates(pod.tolerations, each) for each in taints)
+
+
+def pinned_names(pod: Pod) -> set[str]:
+    """The nodes that a pod is restricted to by name; empty if it is not. kube-scheduler looks at no other node."""
+    if pod.node_name:
+        return {pod.node_name}
+    names: set[str] = set()
+    for term in pod.affinity or ():
+        allowed = [set(each.values) for each in term if each.key == NAME_FIELD and each.operator == "In"]
+        if not allowed:
+            return set()
+        names |= set.intersection(*allowed)
+    return names

@@ -82,13 +82,18 @@ class PodTerm:
 
 @dataclass(frozen=True)
 class Spread:
-    """A topology spread constraint; ``required`` is DoNotSchedule, else ScheduleAnyway."""
+    """A topology spread constraint; ``required`` is DoNotSchedule, else ScheduleAnyway.
+
+    ``honors_affinity`` and ``honors_taints`` are nodeAffinityPolicy and nodeTaintsPolicy: which nodes are counted.
+    """
 
     topology_key: str
     selector: Requirements | None
     max_skew: int = 1
     required: bool = True
     min_domains: int = 1
+    honors_affinity: bool = True
+    honors_taints: bool = False
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,10 @@
 """Pods put on nodes and taken off again, in all columns that follow from it."""
 
-from typing import Any
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.sched.scores import balance
 from kvbench.sched.state import MEMORY, Engine, State
 
@@ -16,7 +16,7 @@ NO_ROOM = -(1 << 62)
 @kernel
 def put_on(state: State, pod: int, node: int) -> None:
     """Place ``pod``, which is on no node."""
-    general: Any = state.general[0]
+    general = state.general[0]
     place = general["placed"]
     state.pods.placed[place] = pod
     state.pods.place[pod] = place
@@ -28,7 +28,7 @@ def put_on(state: State, pod: int, node: int) -> None:
 @kernel
 def take_off(state: State, pod: int) -> None:
     """Remove ``pod`` from its node."""
-    general: Any = state.general[0]
+    general = state.general[0]
     node = state.pods.node[pod]
     place, last = state.pods.place[pod], general["placed"] - 1
     other = state.pods.placed[last]
@@ -40,9 +40,19 @@ def take_off(state: State, pod: int) -> None:
 
 
 @kernel
+def move_all(state: State, pods: Numbers, nodes: Numbers) -> None:
+    """Put each of ``pods`` on its entry of ``nodes`` (-1: on none), wherever it was and whether or not it fits."""
+    for at in range(len(pods)):
+        if state.pods.node[pods[at]] >= 0:
+            take_off(state, pods[at])
+        if nodes[at] >= 0:
+            put_on(state, pods[at], nodes[at])
+
+
+@kernel
 def count(state: State, pod: int, node: int, sign: int) -> None:
     """Add ``pod`` to what is summed of ``node`` (``sign`` 1), or take it away (-1)."""
-    general: Any = state.general[0]
+    general = state.general[0]
     spec = state.pods.spec[pod]
     add(state, spec, node, sign)
     count_shares(state, spec, node, sign, -1)
@@ -56,7 +66,7 @@ def count(state: State, pod: int, node: int, sign: int) -> None:
 @kernel
 def add(state: State, spec: int, node: int, sign: int) -> None:
     """A node's sums alone."""
-    general: Any = state.general[0]
+    general = state.general[0]
     nodes, resources = general["nodes"], general["resources"]
     for resource in range(resources):
         state.nodes.requested[resource * nodes + node] += sign * state.specs.request[spec * resources + resource]
@@ -71,7 +81,7 @@ def count_shares(state: State, spec: int, node: int, sign: int, wanted: int) -> 
     nodes = state.general[0]["nodes"]
     rows = state.rows
     for at in range(state.specs.shares[spec], state.specs.shares_end[spec]):
-        row: Any = rows.row[rows.shares[at]["row"]]
+        row = rows.row[rows.shares[at]["row"]]
         if wanted >= 0 and row["wanted"] != wanted:
             continue
         domain = rows.domain[row["topology"] * nodes + node]

@@ -4,7 +4,6 @@ They differ in one thing: rescan adds up the pods of all nodes for every decisio
 domain, for rules about other pods, are counted for each pod that has such rules, by both.
 """
 
-from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.sched.filters import prepare, rejection
@@ -60,7 +59,7 @@ def sum_rows(state: State, spec: int) -> None:
     if first == last:
         return
     for at in range(first, last):
-        row: Any = state.rows.row[state.rows.rules[at]["row"]]
+        row = state.rows.row[state.rows.rules[at]["row"]]
         row["wanted"] = decision
         row["sum"] = 0
         for place in range(row["first"], row["first"] + row["domains"]):
@@ -85,7 +84,7 @@ def search(state: State, spec: int) -> int:
 
     A search ends at the first fitting node that is one too many, and the next one begins there.
     """
-    general: Any = state.general[0]
+    general = state.general[0]
     nodes, start = general["nodes"], general["next_node"]
     enough = wanted(nodes, general["percentage"])
     found = 0
@@ -132,10 +131,10 @@ def score_spread(state: State, spec: int, found: int) -> None:
     for place in range(found):
         work.raw[work.found[place]] = 0.0
     for at in range(state.specs.rules[spec], state.specs.rules_end[spec]):
-        rule: Any = rows.rules[at]
+        rule = rows.rules[at]
         if rule["kind"] != SPREAD_SCORE:
             continue
-        row: Any = rows.row[rule["row"]]
+        row = rows.row[rule["row"]]
         weight = work.logarithms[domains_found(state, row["topology"], found) + 2]
         for place in range(found):
             node = work.found[place]
@@ -178,9 +177,9 @@ def score_affinity(state: State, spec: int, found: int) -> None:
         node = work.found[place]
         raw = 0
         for at in range(state.specs.rules[spec], state.specs.rules_end[spec]):
-            rule: Any = rows.rules[at]
+            rule = rows.rules[at]
             if rule["kind"] == PREFERENCE:
-                row: Any = rows.row[rule["row"]]
+                row = rows.row[rule["row"]]
                 domain = rows.domain[row["topology"] * nodes + node]
                 if domain >= 0:
                     raw += rule["amount"] * rows.counts[row["first"] + domain]

@@ -1,6 +1,5 @@
 """Room made for a pod that fits nowhere, by removing pods of lower priority from one node."""
 
-from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.rt.rng import mix
@@ -23,7 +22,7 @@ def make_room(state: State, spec: int) -> int:
 
     The victims are in ``work.victims``; their number is ``general.victims``.
     """
-    general: Any = state.general[0]
+    general = state.general[0]
     general["victims"] = 0
     if not state.specs.preempts[spec] or state.specs.priority[spec] == general["lowest"]:
         return -1
@@ -46,7 +45,8 @@ def make_room(state: State, spec: int) -> int:
                 general["violations"] = general["tried"]
                 for at in range(victims):
                     state.work.victims[at] = state.work.tried[at]
-            if candidates == enough:
+            # As in Kubernetes, the search goes on until one candidate violates no disruption budget.
+            if candidates >= enough and general["violations"] == 0:
                 break
     for at in range(general["victims"]):
         take_off(state, state.work.victims[at])
@@ -81,7 +81,7 @@ def exceeds(state: State, spec: int, node: int) -> bool:
 @kernel
 def sort_pods(state: State) -> None:
     """Set ``work.sorted`` and ``work.starts``: all placed pods by node, on a node the most important first."""
-    general: Any = state.general[0]
+    general = state.general[0]
     pods, starts, ordered = state.pods, state.work.starts, state.work.sorted
     nodes, placed = general["nodes"], general["placed"]
     starts[: nodes + 1] = 0
@@ -128,7 +128,7 @@ def find_victims(state: State, spec: int, node: int) -> int:
     prepare(state, spec)
     fits, victims = rejection(state, spec, node) == 0, 0
     kept = find_kept(state, first, last)
-    general: Any = state.general[0]
+    general = state.general[0]
     general["tried"] = 0
     for turn in range(1 if kept else 0, -1, -1):
         for at in range(first, last):

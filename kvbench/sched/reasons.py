@@ -2,18 +2,18 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
 
 import numpy as np
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.sched.filters import prepare, rejection
-from kvbench.sched.state import Column, Reason, State
+from kvbench.sched.state import Reason, State
 
 SPREAD = "node(s) didn't match pod topology spread constraints"
 TEXTS = {
     Reason.UNSCHEDULABLE: "node(s) were unschedulable",
-    Reason.NODE_NAME: "node(s) didn't match the requested node name",
+    Reason.NODE_NAME: "node(s) didn't satisfy plugin(s) [NodeAffinity]",
     Reason.TAINT: "node(s) had untolerated taint(s)",
     Reason.NODE_AFFINITY: "node(s) didn't match Pod's node affinity/selector",
     Reason.PORTS: "node(s) didn't have free ports for the requested pod ports",
@@ -26,7 +26,7 @@ TEXTS = {
 
 
 @kernel
-def reject_all(state: State, spec: int, reasons: Column) -> None:
+def reject_all(state: State, spec: int, reasons: Numbers) -> None:
     """Set ``reasons``, by node, for a pod of ``spec``."""
     prepare(state, spec)
     for node in range(state.general[0]["nodes"]):
@@ -35,7 +35,7 @@ def reject_all(state: State, spec: int, reasons: Column) -> None:
 
 def explain(state: State, spec: int, resources: Sequence[str]) -> str:
     """``0/N nodes are available``, and how many lack what. A node that lacks several resources counts for each."""
-    general: Any = state.general[0]
+    general = state.general[0]
     nodes = int(general["nodes"])
     reasons = np.zeros(nodes, np.int64)
     reject_all(state, spec, reasons)

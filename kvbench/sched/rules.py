@@ -11,18 +11,19 @@ from typing import Any
 
 import numpy as np
 
+from kvbench.jit.records import R, Table, new_table
 from kvbench.sched.labels import Kinds, NodeLabels
 from kvbench.sched.matching import all_hold, ports_conflict, term_matches
 from kvbench.sched.objects import HOSTNAME, HostPort, Pod, PodTerm, Spread
-from kvbench.sched.state import RULE, SHARE, Column, RuleKind
+from kvbench.sched.state import Column, Rule, RuleKind, Share
 
 Amount = Callable[[Pod], int]
 """How much a pod adds to a row."""
 
 
 @dataclass(frozen=True)
-class Rule:
-    """A line of RULE."""
+class PodRule:
+    """A ``Rule`` record before it is written to its table."""
 
     kind: RuleKind
     row: int
@@ -64,54 +65,57 @@ class Rules:
             self.rows.append((topology, amount))
         return self._numbers[full]
 
-    def own(self, pod: Pod, selected: Column) -> list[Rule]:
+    def own(self, pod: Pod, selected: Column) -> list[PodRule]:
         """Rules that the pod itself brings; ``selected``: the nodes that its selector and affinity allow."""
         return [*self._ports(pod), *self._spreads(pod, selected), *self._near(pod), *self._away(pod), *self._likes(pod)]
 
-    def _ports(self, pod: Pod) -> Iterable[Rule]:
+    def _ports(self, pod: Pod) -> Iterable[PodRule]:
         for port in pod.ports:
-            yield Rule(RuleKind.PORT, self.row(("port", port), self.topology(""), takes(port)))
+            yield PodRule(RuleKind.PORT, self.row(("port", port), self.topology(""), takes(port)))
 
-    def _spreads(self, pod: Pod, selected: Column) -> Iterable[Rule]:
+    def _spreads(self, pod: Pod, selected: Column) -> Iterable[PodRule]:
         for required, kind in ((True, RuleKind.SPREAD), (False, RuleKind.SPREAD_SCORE)):
             spreads = [each for each in pod.spreads if each.required == required]
-            scope = selected & self.labels.having(each.topology_key for each in spreads)
+            labelled = self.labels.having(each.topology_key for each in spreads)
             for each in spreads:
+                scope = labelled & selected if each.honors_affinity else labelled
+                if each.honors_taints:
+                    scope = scope & self.labels.tolerated(pod)
                 # What prefers few pods on a node looks at the node itself, whatever its label says.
                 key = "" if each.topology_key == HOSTNAME and not required else each.topology_key
                 amount = spread_counts(each, pod.namespace)
                 row = self.row(("spread", each.selector, pod.namespace), self.topology(key, scope), amount)
-                yield Rule(kind, row, each.max_skew, amount(pod) > 0, each.min_domains)
+                yield PodRule(kind, row, each.max_skew, amount(pod) > 0, each.min_domains)
 
-    def _near(self, pod: Pod) -> Iterable[Rule]:
+    def _near(self, pod: Pod) -> Iterable[PodRule]:
         terms = tuple((term.selector, term.namespaces or (pod.namespace,)) for term in pod.near)
         amount = matches_all(pod.near, pod.namespace)
         for term in pod.near:
             row = self.row(("near", terms), self.topology(term.topology_key), amount)
-            yield Rule(RuleKind.AFFINITY, row, own=amount(pod) > 0)
+            yield PodRule(RuleKind.AFFINITY, row, own=amount(pod) > 0)
 
-    def _away(self, pod: Pod) -> Iterable[Rule]:
+    def _away(self, pod: Pod) -> Iterable[PodRule]:
         for term in pod.away:
-            yield Rule(RuleKind.ANTI_AFFINITY, self._matching(term, pod.namespace))
+            yield PodRule(RuleKind.ANTI_AFFINITY, self._matching(term, pod.namespace))
 
-    def _likes(self, pod: Pod) -> Iterable[Rule]:
+    def _likes(self, pod: Pod) -> Iterable[PodRule]:
         for term in pod.preferred:
-            yield Rule(RuleKind.PREFERENCE, self._matching(term, pod.namespace), term.weight)
+            yield PodRule(RuleKind.PREFERENCE, self._matching(term, pod.namespace), term.weight)
 
     def _matching(self, term: PodTerm, namespace: str) -> int:
         name = ("matching", term.selector, term.namespaces or (namespace,))
         return self.row(name, self.topology(term.topology_key), matches_all((term,), namespace))
 
-    def others(self, pods: Sequence[Pod]) -> list[list[Rule]]:
+    def others(self, pods: Sequence[Pod]) -> list[list[PodRule]]:
         """By pod, the rules that come of the terms of all ``pods``, wherever one of those runs."""
-        found: list[list[Rule]] = [[] for _ in pods]
+        found: list[list[PodRule]] = [[] for _ in pods]
         for kind, terms_of in ((RuleKind.EXISTING_ANTI_AFFINITY, kept_away), (RuleKind.PREFERENCE, liked)):
             terms = {stated(term, owner): owner.namespace for owner in pods for term in terms_of(owner)}
             for term, namespace in terms.items():
                 row = self.row((kind, term), self.topology(term.topology_key), owners(term, terms_of))
                 for position, pod in enumerate(pods):
                     if term_matches(term, namespace, pod.namespace, dict(pod.labels)):
-                        found[position].append(Rule(kind, row, 1))
+                        found[position].append(PodRule(kind, row, 1))
         return found
 
     def shares(self, pod: Pod) -> list[tuple[int, int]]:
@@ -126,9 +130,12 @@ def takes(port: HostPort) -> Amount:
 
 
 def spread_counts(spread: Spread, namespace: str) -> Amount:
-    """1 for pods that a constraint of a pod of ``namespace`` is about."""
+    """1 for pods that a constraint of a pod of ``namespace`` is about.
+
+    An empty selector counts no pod, as in kube-scheduler up to 1.37.
+    """
     selector = spread.selector
-    if selector is None:
+    if not selector:
         return lambda pod: 0
     return lambda pod: int(pod.namespace == namespace and all_hold(selector, dict(pod.labels)))
 
@@ -159,16 +166,23 @@ def owners(term: PodTerm, terms_of: Callable[[Pod], Iterable[PodTerm]]) -> Amoun
     return lambda pod: sum(each.weight or 1 for each in terms_of(pod) if stated(each, pod) == term)
 
 
-def rule_table(rules: Sequence[Sequence[Rule]]) -> Column:
-    """All rules as RULE, one pod's after the other's, each in the order of their kinds."""
+def rule_table(rules: Sequence[Sequence[PodRule]]) -> Table[Rule]:
+    """All rules, one pod's after the other's, each in the order of their kinds."""
     lines: list[tuple[int, ...]] = [
         (each.kind, each.row, each.amount, each.own, each.domains_min)
         for one in rules
         for each in sorted(one, key=lambda rule: rule.kind)
     ]
-    return np.array(lines or [(0, 0, 0, 0, 0)], RULE)
+    return filled_table(Rule, lines)
 
 
-def share_table(shares: Sequence[Sequence[tuple[int, int]]]) -> Column:
-    """All shares as SHARE, one pod's after the other's."""
-    return np.array([each for one in shares for each in one] or [(0, 0)], SHARE)
+def share_table(shares: Sequence[Sequence[tuple[int, int]]]) -> Table[Share]:
+    """All shares, one pod's after the other's."""
+    return filled_table(Share, [each for one in shares for each in one])
+
+
+def filled_table(record: type[R], lines: list[tuple[int, ...]]) -> Table[R]:
+    """A table of ``lines``. It has at least one record, so that kernels never see an empty array."""
+    table = new_table(record, max(len(lines), 1))
+    table[: len(lines)] = lines
+    return table

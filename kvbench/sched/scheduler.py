@@ -6,10 +6,12 @@ from pathlib import Path
 import numpy as np
 
 from kvbench.jit.ahead import Group, compile_for
+from kvbench.jit.records import Numbers
 from kvbench.sched.columns import Options, new_state, resource_names
 from kvbench.sched.deciding import schedule
 from kvbench.sched.labels import by_zone
 from kvbench.sched.objects import Node, Pod
+from kvbench.sched.placing import move_all
 from kvbench.sched.reasons import explain, reject_all
 from kvbench.sched.state import Column
 from kvbench.sched.use import extent
@@ -23,6 +25,7 @@ def compile_kernels(folder: Path) -> None:
     queue = np.zeros(1, np.int64)
     compile_for(schedule, (state, queue, 0, 0))
     compile_for(reject_all, (state, 0, queue))
+    compile_for(move_all, (state, queue, queue))
 
 
 class Scheduler:
@@ -31,7 +34,7 @@ class Scheduler:
     ``specs`` are the different pods, ``spec_of`` says by pod which of them it is. Raises ClusterError.
     """
 
-    def __init__(self, nodes: Sequence[Node], specs: Sequence[Pod], spec_of: Column, options: Options) -> None:
+    def __init__(self, nodes: Sequence[Node], specs: Sequence[Pod], spec_of: Numbers, options: Options) -> None:
         self.nodes = by_zone(nodes)
         """In the order in which they are searched: positions of nodes are in this list."""
         self.specs = specs
@@ -46,12 +49,16 @@ class Scheduler:
         priority = self.state.specs.priority[self.state.pods.spec[pods]]
         return pods[np.argsort(-priority, kind="stable")]
 
-    def place(self, queue: Column) -> None:
+    def place(self, queue: Numbers) -> None:
         """Decide about each pod of ``queue``; those that fit nowhere are in ``unplaced`` then."""
         at = 0
         while (at := schedule(self.state, queue, at, len(queue))) < len(queue):
             self.unplaced[int(queue[at])] = self.why(int(queue[at]))
             at += 1
+
+    def move(self, pods: Column, nodes: Column | int) -> None:
+        """Put pods on nodes without a decision; node -1 takes a pod off."""
+        move_all(self.state, np.array(pods, np.int64), np.full(len(pods), nodes, np.int64))
 
     def why(self, pod: int) -> str:
         """Why a pod fits nowhere as things are, as ``kubectl describe`` says it."""

@@ -1,6 +1,5 @@
 """Scores of one node, in Kubernetes' own integer arithmetic: each is 0 to 100."""
 
-from typing import Any
 
 from kvbench.jit import kernel
 from kvbench.sched.state import CPU, MEMORY, State
@@ -32,7 +31,7 @@ def used_share(used: int, most: int) -> int:
 @kernel
 def resource_score(state: State, spec: int, node: int) -> int:
     """NodeResourcesFit and NodeResourcesBalancedAllocation of a node with a pod of ``spec`` on it."""
-    general: Any = state.general[0]
+    general = state.general[0]
     nodes, specs = state.nodes, state.specs
     second = MEMORY * general["nodes"] + node
     cpu_max, memory_max = nodes.allocatable[node], nodes.allocatable[second]

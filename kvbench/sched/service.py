@@ -1,7 +1,6 @@
 """The scheduler behind one function that is compiled once, for loops that place pods through a store."""
 
 from enum import IntEnum
-from typing import Any
 
 from kvbench.jit import entry, kernel
 from kvbench.sched.cordon import set_closed
@@ -46,7 +45,7 @@ def ask(state: State, what: int, pod: int, node: int) -> int:
 @kernel
 def place(state: State, pod: int) -> int:
     """Decide about one pod."""
-    general: Any = state.general[0]
+    general = state.general[0]
     spec = state.pods.spec[pod]
     general["victims"] = 0
     node = decide(state, spec)

@@ -5,7 +5,6 @@ could then make a score 1 too high, never too low: where a value lies less than 
 that number. So the node that comes out best is worked out exactly; if it keeps its score, it is the best of all.
 """
 
-from typing import Any
 
 import numpy as np
 
@@ -34,7 +33,7 @@ RUN = 256
 @kernel
 def choose(state: State, spec: int) -> int:
     """The node for a pod of ``spec``, -1 when none fits."""
-    general: Any = state.general[0]
+    general = state.general[0]
     general["start"] = general["next_node"]
     found = fit(state, spec)
     if found == 0:
@@ -58,10 +57,6 @@ def fit(state: State, spec: int) -> int:
         request = specs.request[spec * resources + resource]
         if request > 0:
             fit_resource(state, resource, request)
-    only = specs.node[spec]
-    if only >= 0:
-        for node in range(nodes):
-            fits[node] &= node == only
     first, last = specs.rules[spec], specs.rules_end[spec]
     if first < last:
         prepare(state, spec)
@@ -105,7 +100,7 @@ def fit_resource(state: State, resource: int, request: int) -> None:
 @kernel
 def fit_rule(state: State, at: int, least: int) -> None:
     """A rule about other pods: the count in a node's domain has to lie within bounds."""
-    rule: Any = state.rows.rules[at]
+    rule = state.rows.rules[at]
     low, high = -1, 0
     if rule["kind"] == SKEW:
         low, high = 0, rule["amount"] - rule["own"] + least
@@ -120,7 +115,7 @@ def fit_rule(state: State, at: int, least: int) -> None:
 @kernel
 def look_up(state: State, row: int) -> None:
     """Set ``work.counts`` to what a row counts in the domain of each node, -1 for nodes in none."""
-    kind: Any = state.rows.row[row]
+    kind = state.rows.row[row]
     nodes, first = state.general[0]["nodes"], kind["first"]
     domains = state.rows.domain[kind["topology"] * nodes : (kind["topology"] + 1) * nodes]
     found, counts = state.work.counts, state.rows.counts[first : first + kind["domains"] + 1]
@@ -138,7 +133,7 @@ def look_up(state: State, row: int) -> None:
 @kernel
 def cut(state: State, enough: int) -> None:
     """Keep as many fitting nodes as are enough, from where the last search ended; the next begins behind them."""
-    general: Any = state.general[0]
+    general = state.general[0]
     fits, nodes, start = state.work.fits, general["nodes"], general["next_node"]
     found = 0
     for step in range(nodes):
@@ -223,7 +218,7 @@ def score_spread(state: State, spec: int, found: int) -> None:
     for node in range(nodes):
         raw[node] = 0.5
     for at in range(state.specs.rules[spec], state.specs.rules_end[spec]):
-        rule: Any = rows.rules[at]
+        rule = rows.rules[at]
         if rule["kind"] == SPREAD_SCORE:
             weight = state.work.logarithms[domains_found(state, rule["row"], found) + 2]
             look_up(state, rule["row"])
@@ -269,7 +264,7 @@ def add_weights(state: State, row: int, weight: float) -> None:
 @kernel
 def domains_found(state: State, row: int, found: int) -> int:
     """The number of different domains among the nodes that fit."""
-    kind: Any = state.rows.row[row]
+    kind = state.rows.row[row]
     nodes = state.general[0]["nodes"]
     if found == nodes:
         return int(kind["domains"])
@@ -295,7 +290,7 @@ def score_affinity(state: State, spec: int) -> None:
     for node in range(nodes):
         raw[node] = 0.0
     for at in range(state.specs.rules[spec], state.specs.rules_end[spec]):
-        rule: Any = rows.rules[at]
+        rule = rows.rules[at]
         if rule["kind"] == LIKES:
             look_up(state, rule["row"])
             add_weights(state, rule["row"], float(rule["amount"]))

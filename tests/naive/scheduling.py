@@ -4,7 +4,19 @@ import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from kvbench.sched.objects import HOSTNAME, UNSCHEDULABLE, ZONE, Budget, Node, Pod, PodTerm, Requirement, Spread, Taint
+from kvbench.sched.objects import (
+    HOSTNAME,
+    NAME_FIELD,
+    UNSCHEDULABLE,
+    ZONE,
+    Budget,
+    Node,
+    Pod,
+    PodTerm,
+    Requirement,
+    Spread,
+    Taint,
+)
 
 MIB = 1024 * 1024
 
@@ -18,7 +30,7 @@ class Machine:
 
     @property
     def labels(self) -> dict[str, str]:
-        return dict(self.node.labels)
+        return {**dict(self.node.labels), NAME_FIELD: self.node.name}
 
     def has(self, resource: str) -> int:
         return dict(self.node.resources).get(resource, 0)
@@ -117,13 +129,21 @@ def resources(pod: Pod, machine: Machine, cluster: Sequence[Machine]) -> bool:
     return all(not amount or amount <= machine.has(name) - machine.requested(name) for name, amount in pod.requests)
 
 
-def eligible(pod: Pod, cluster: Sequence[Machine], spreads: Sequence[Spread]) -> list[Machine]:
+def eligible(pod: Pod, cluster: Sequence[Machine], spreads: Sequence[Spread], spread: Spread) -> list[Machine]:
     """Machines whose pods count for spreading."""
     keys = [each.topology_key for each in spreads]
-    return [each for each in cluster if node_affinity(pod, each, cluster) and all(key in each.labels for key in keys)]
+    return [
+        each
+        for each in cluster
+        if all(key in each.labels for key in keys)
+        and (not spread.honors_affinity or node_affinity(pod, each, cluster))
+        and (not spread.honors_taints or taints(pod, each, cluster))
+    ]
 
 
 def matching(pod: Pod, spread: Spread, machine: Machine) -> int:
+    if not spread.selector:
+        return 0
     return sum(each.pod.namespace == pod.namespace and selects(spread.selector, each.pod) for each in machine.pods)
 
 
@@ -133,7 +153,7 @@ def topology_spread(pod: Pod, machine: Machine, cluster: Sequence[Machine]) -> b
         return False
     for spread in spreads:
         counts: dict[str, int] = {}
-        for each in eligible(pod, cluster, spreads):
+        for each in eligible(pod, cluster, spreads, spread):
             domain = each.labels[spread.topology_key]
             counts[domain] = counts.get(domain, 0) + matching(pod, spread, each)
         least = min(counts.values(), default=0) if len(counts) >= spread.min_domains else 0
@@ -183,7 +203,7 @@ def others_anti_affinity(pod: Pod, machine: Machine, cluster: Sequence[Machine])
 
 
 FILTERS: tuple[Callable[[Pod, Machine, Sequence[Machine]], bool], ...] = (
-    schedulable, node_name, taints, node_affinity, ports, resources, topology_spread, pod_affinity, anti_affinity,
+    node_name, schedulable, taints, node_affinity, ports, resources, topology_spread, pod_affinity, anti_affinity,
     others_anti_affinity,
 )  # fmt: skip
 HELPED_BY_PREEMPTION = (ports, resources, topology_spread, anti_affinity, others_anti_affinity)
@@ -259,7 +279,8 @@ def preferred_spread(pod: Pod, found: Sequence[Machine], cluster: Sequence[Machi
                 domains, count = len(scored), matching(pod, spread, machine)
             else:
                 domains = len({each.labels[key] for each in scored})
-                same = (each for each in eligible(pod, cluster, spreads) if each.labels[key] == machine.labels[key])
+                counting = eligible(pod, cluster, spreads, spread)
+                same = (each for each in counting if each.labels[key] == machine.labels[key])
                 count = sum(matching(pod, spread, each) for each in same)
             total += count * math.log(domains + 2) + (spread.max_skew - 1)
         raw[id(machine)] = math.floor(total + 0.5)
@@ -353,6 +374,7 @@ class Scheduler:
                     self.start = at
                     break
                 found.append(self.cluster[at])
+        self.start = (self.start + sum(is_named(pod, each) for each in self.cluster)) % count
         return found
 
     def scores(self, pod: Pod, found: Sequence[Machine]) -> list[int]:
@@ -428,6 +450,14 @@ class Scheduler:
             if gone := self.victims(pod, machine):
                 found.append((machine, gone))
         return found
+
+
+def is_named(pod: Pod, machine: Machine) -> bool:
+    """Whether the pod lists all its possible machines by name, and this is one of them."""
+    if pod.node_name:
+        return pod.node_name == machine.node.name
+    terms = [[each for each in term if (each.key, each.operator) == (NAME_FIELD, "In")] for term in pod.affinity or ()]
+    return all(terms) and any(all(meets(machine.labels, each) for each in term) for term in terms)
 
 
 def is_about(budget: Budget, pod: Pod) -> bool:

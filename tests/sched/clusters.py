@@ -4,6 +4,7 @@ from hypothesis import strategies as st
 
 from kvbench.sched.objects import (
     HOSTNAME,
+    NAME_FIELD,
     ZONE,
     Budget,
     HostPort,
@@ -35,6 +36,7 @@ def maybe(strategy: st.SearchStrategy[object], chance: int = 4) -> st.SearchStra
 
 label_sets = st.dictionaries(few(KEYS), few(VALUES)).map(lambda labels: tuple(sorted(labels.items())))
 node_requirements = st.one_of(
+    st.builds(Requirement, st.just(NAME_FIELD), few(("In", "NotIn")), st.tuples(few(("n0", "n2")))),
     st.builds(Requirement, few((ZONE, "disk")), few(("In", "NotIn")), st.tuples(few(("a", "b", "ssd")))),
     st.builds(Requirement, few((ZONE, "disk")), few(("Exists", "DoesNotExist"))),
     st.builds(Requirement, st.just("cores"), few(("Gt", "Lt")), st.tuples(few(("4", "8")))),
@@ -52,7 +54,9 @@ budgets = st.builds(
 namespaces = maybe(few(("default", "other")), 3)
 terms = st.builds(PodTerm, few(TOPOLOGIES), selectors, namespaces)
 weighted = st.builds(PodTerm, few(TOPOLOGIES), selectors, namespaces, few((-100, -3, 1, 50)))
-spreads = st.builds(Spread, few(TOPOLOGIES), selectors, st.integers(1, 2), st.booleans())
+spreads = st.builds(
+    Spread, few(TOPOLOGIES), selectors, st.integers(1, 2), st.booleans(), st.just(1), st.booleans(), st.booleans()
+)
 sized_spreads = st.builds(Spread, few(TOPOLOGIES), selectors, st.integers(1, 2), st.just(True), st.integers(1, 4))
 tolerations = st.one_of(
     st.builds(Toleration, few(("gpu", "old")), st.just("Equal"), few(("", "yes")), few(("", *EFFECTS))),

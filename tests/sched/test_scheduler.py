@@ -8,7 +8,6 @@ from kvbench.jit import JIT_ENABLED
 from kvbench.sched.columns import Options
 from kvbench.sched.deciding import decide, schedule
 from kvbench.sched.objects import HOSTNAME, Budget, Node, Pod, PodTerm, Requirement
-from kvbench.sched.placing import put_on
 from kvbench.sched.reasons import reject_all
 from kvbench.sched.scheduler import Scheduler
 from kvbench.sched.state import Engine
@@ -46,7 +45,8 @@ def test_engines_decide_as_the_rules_say(
             reject_all(engine.state, spec, reasons)
             assert [reason > 0 for reason in reasons] == [each is not None for each in rejecting]
             if machine is not None:
-                put_on(engine.state, number, expected)
+                # By way of another node, which must keep no trace of it.
+                engine.move(np.array([number, number]), np.array([0, expected]))
         if machine is not None:
             machine.pods.append(naive.Placed(number, specs[spec]))
 
@@ -99,3 +99,14 @@ def test_pods_give_way_where_that_costs_least(
         if machine is not None:
             assert rules.cluster[chosen] is machine
             machine.pods.append(naive.Placed(number, pod))
+
+
+def test_preemption_looks_beyond_100_candidates_to_keep_a_budget() -> None:
+    room = (("cpu", 1000), ("memory", 1 << 30))
+    nodes = [Node(f"n{number}", room) for number in range(400)]
+    specs = [Pod(room, labels=(("app", "kept"),)), Pod(room), Pod(room, priority=1)]
+    budget = Budget("default", (Requirement("app", "In", ("kept",)),), 399)
+    for seed in range(8):
+        scheduler = Scheduler(nodes, specs, np.array([0] * 399 + [1, 2]), Options(seed=seed, budgets=(budget,)))
+        scheduler.place(np.arange(401))
+        assert np.flatnonzero(scheduler.node_of < 0).tolist() == [399]
