@@ -8,7 +8,7 @@ from kvbench.targets.cache import Progress, silent
 from kvbench.targets.cluster import START_TIMEOUT_S, LocalCluster
 from kvbench.targets.etcd import LocalEtcd
 from kvbench.targets.existing import ExistingCluster
-from kvbench.targets.found import GIVEN, FoundServer, found_at, kube_version
+from kvbench.targets.found import GIVEN, KUBE_APISERVER, FoundServer, found_at, kube_version
 from kvbench.targets.kubernetes import LocalKubernetes, store_of
 from kvbench.targets.kubernetes_files import read_configuration
 from kvbench.targets.memory import InMemory
@@ -56,9 +56,8 @@ def _control_plane(spec: TargetSpec, progress: Progress) -> FoundServer:
     check_startable(store_of(spec), progress)
     if spec.config:
         read_configuration(spec.config)
-    server = find_server(KUBERNETES, spec.version)
     if not spec.binary:
-        return server
+        return find_server(KUBERNETES, spec.version)
     built = builds.build(spec, progress)
     path = built.folder / Path(spec.binary).expanduser()
     version = kube_version(path)
@@ -69,7 +68,21 @@ def _control_plane(spec: TargetSpec, progress: Progress) -> FoundServer:
         )
     builds.claim(path, spec)
     said = f"{version}-{built.commit[:10]}" if built.commit else version
-    return FoundServer(KUBERNETES, said, GIVEN, (path, server.paths[1]))
+    return FoundServer(KUBERNETES, said, GIVEN, (path, _api_server_for(path, spec.version)))
+
+
+def _api_server_for(scheduler: Path, version: str) -> Path:
+    """The kube-apiserver beside a user's scheduler, unless there is none or ``version`` asks for another."""
+    for beside in (scheduler.with_name(KUBE_APISERVER), scheduler.resolve().with_name(KUBE_APISERVER)):
+        if (found := kube_version(beside)) and version in ("", found):
+            return beside
+    try:
+        return find_server(KUBERNETES, version).paths[1]
+    except TargetError as error:
+        raise TargetError(
+            f"there is no matching {KUBE_APISERVER} beside {scheduler}, and {error.what}",
+            f"put one there, or: {error.remedy}",
+        ) from None
 
 
 def _given(spec: TargetSpec, progress: Progress) -> FoundServer:
