@@ -12,6 +12,7 @@ from kvbench.config.pods import load_pods
 from kvbench.config.source import ConfigError
 from kvbench.jit import ahead
 from kvbench.kubernetes import conformance
+from kvbench.kubernetes.versions import rules_of
 from kvbench.run.interrupt import Interruption
 from kvbench.run.request import ExitCode
 from kvbench.sched.scheduler import KERNELS
@@ -46,7 +47,7 @@ def judge_command(
         spec = replace(spec, store="raft")
     spec, workload = conformance.with_configuration(spec, workload)
     spec = conformance.for_judging(spec, workload)
-    launch.check_startable(spec)
+    rules_of(launch.check_startable(spec).version)
     ahead.compile_ahead([KERNELS, conformance.KERNELS], say)
     said_at = time.monotonic()
 
@@ -77,8 +78,8 @@ def judge_command(
 
 def show(found: conformance.Judgement, engine: str, version: str, nodes: int) -> None:
     """Sentences for people."""
-    if found.enough:
-        show_sampling(found, version, nodes)
+    if found.by_score:
+        show_scores(found, version, nodes)
     if found.made_room:
         write(f"{found.victims:,} pods of lower priority gave way to {found.made_room:,} others.")
     write_first([str(each) for each in found.wrong])
@@ -88,19 +89,21 @@ def show(found: conformance.Judgement, engine: str, version: str, nodes: int) ->
         f" {found.pods - found.placed:,} fitted nowhere."
     )
     for differences, what in ((found.differences, ""), (found.reasons, " (the reasons differ)")):
-        if found.enough and differences is found.differences:
-            continue  # Another beginning of the search is no fault: --json has them.
+        if found.by_score and differences is found.differences:
+            continue  # Another node is no fault: --json has them.
         write_first([f"{each.pod}{what}: kube-scheduler {each.theirs}, {engine} {each.ours}" for each in differences])
 
 
-def show_sampling(found: conformance.Judgement, version: str, nodes: int) -> None:
-    """Whether choices among a part of the nodes were right."""
+def show_scores(found: conformance.Judgement, version: str, nodes: int) -> None:
+    """Whether the choices that were judged by score were right."""
     right = found.pods - len(found.wrong)
     share = f"All {right:,}" if found.is_good else f"{right:,} of {found.pods:,}"
-    write(
-        f"{share} choices of kube-scheduler {version} were right: allowed, and among the best that it can have looked"
-        f" at. It looks for {found.enough:,} nodes that fit, of {nodes:,}."
+    scope = (
+        f" that it can have looked at. It looks for {found.enough:,} nodes that fit, of {nodes:,}."
+        if found.enough
+        else " by that version's scores. The engines follow 1.36 and 1.37, so they may choose other nodes."
     )
+    write(f"{share} choices of kube-scheduler {version} were right: allowed, and among the best{scope}")
     if found.wrong:
         write(
             f"Not allowed: {found.not_allowed:,}. Allowed, but not among the best:"

@@ -8,10 +8,11 @@ worked out for each beginning.
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
+from kvbench.kubernetes.versions import CURRENT, VersionRules
 from kvbench.sched.plain import score, wanted
 from kvbench.sched.reasons import TEXTS, reject_all
 from kvbench.sched.scheduler import Scheduler
@@ -56,20 +57,23 @@ def enough_of(scheduler: Scheduler) -> int:
     return enough if enough < nodes else 0
 
 
-def examine(scheduler: Scheduler, pod: int, name: str, node: int, enough: int) -> Wrong | None:
+def examine(
+    scheduler: Scheduler, pod: int, name: str, node: int, enough: int, rules: VersionRules = CURRENT
+) -> Wrong | None:
     """Judge the choice of ``node`` (-1: none) for ``pod``, which has not been placed yet. None: it is right."""
     state, spec = scheduler.state, int(scheduler.state.pods.spec[pod])
     reasons = rejections(scheduler, spec)
+    offsets = rules.score_offsets(state, spec)
     fitting = in_order(state, reasons == Reason.FITS)
     if node >= 0 and reasons[node] == Reason.FITS:
-        found = standing(state, spec, node, fitting, enough)
+        found = standing(state, spec, node, fitting, enough, offsets)
         if found.score == found.best_score:
             return None
         better = scheduler.nodes[found.best].name
         return Wrong(name, scheduler.nodes[node].name, "", found.score, better, found.best_score)
     if node < 0 and not len(fitting):
         return None
-    best = compared(state, spec, int(fitting[0]), fitting[:enough]) if len(fitting) else None
+    best = compared(state, spec, int(fitting[0]), fitting[:enough], offsets) if len(fitting) else None
     return Wrong(
         pod=name,
         node=scheduler.nodes[node].name if node >= 0 else "",
@@ -89,18 +93,18 @@ def rejections(scheduler: Scheduler, spec: int) -> Column:
 
 def in_order(state: State, fits: Column) -> Column:
     """Positions of the nodes that fit, from where kvbench's own engine would begin."""
-    general: Any = state.general[0]
+    general = state.general[0]
     order = np.roll(np.arange(len(fits)), -int(general["next_node"]))
     return order[fits[order]]
 
 
-def standing(state: State, spec: int, node: int, fitting: Column, enough: int) -> Standing:
+def standing(state: State, spec: int, node: int, fitting: Column, enough: int, offsets: Column) -> Standing:
     """``node`` among those nodes looked at together that suit it best."""
     place = int(np.flatnonzero(fitting == node)[0])
     found: Standing | None = None
     for first in beginnings(place, len(fitting), enough):
         sample = np.roll(fitting, -first)[:enough]
-        now = compared(state, spec, node, sample)
+        now = compared(state, spec, node, sample, offsets)
         if found is None or now.best_score - now.score < found.best_score - found.score:
             found = now
         if found.score == found.best_score:
@@ -116,10 +120,11 @@ def beginnings(place: int, fitting: int, enough: int) -> Iterable[int]:
     return sorted((place - before) % fitting for before in range(enough))
 
 
-def compared(state: State, spec: int, node: int, sample: Column) -> Standing:
-    """``node`` among the nodes of ``sample``."""
+def compared(state: State, spec: int, node: int, sample: Column, offsets: Column) -> Standing:
+    """``node`` among the nodes of ``sample``. ``offsets`` are added to the scores, by node."""
     state.work.found[: len(sample)] = sample
     score(state, spec, len(sample))
+    state.work.total[sample] += offsets[sample]
     totals = state.work.total[sample]
     best = int(np.argmax(totals))
     return Standing(int(state.work.total[node]), int(sample[best]), int(totals[best]))

@@ -24,6 +24,7 @@ from kvbench.kubernetes.creating import Job
 from kvbench.kubernetes.manifests import PodText, node_object, pod_object
 from kvbench.kubernetes.own_configuration import options_in
 from kvbench.kubernetes.settings import configuration_of
+from kvbench.kubernetes.versions import CURRENT, VersionRules, rules_of
 from kvbench.kubernetes.victims import examine_victims
 from kvbench.kubernetes.watching import Watch, key_of, verdict_of
 from kvbench.sched.columns import Options, new_state
@@ -84,9 +85,11 @@ class Judgement:
     placed: int = 0
     differences: list[Difference] = field(default_factory=list)
     reasons: list[Difference] = field(default_factory=list)
-    """Pods that both sides place nowhere, for reasons told differently."""
+    """Pods that both sides place nowhere, for reasons worded differently."""
     enough: int = 0
     """The number of fitting nodes at which kube-scheduler ends a search; 0: it looks at all nodes."""
+    by_score: bool = False
+    """Whether choices are judged by their score, so that another node than the engine's is no fault."""
     wrong: list[Wrong] = field(default_factory=list)
     """Choices that are not right, among those made where it does not look at all, or where pods gave way."""
     made_room: int = 0
@@ -96,7 +99,7 @@ class Judgement:
     @property
     def is_good(self) -> bool:
         """Whether kube-scheduler did as it should."""
-        return not self.wrong and (self.enough > 0 or not self.differences)
+        return not self.wrong and (self.by_score or not self.differences)
 
     @property
     def not_allowed(self) -> int:
@@ -110,8 +113,8 @@ def for_judging(spec: TargetSpec, workload: PodsWorkload) -> TargetSpec:
     Pods give way to others where priorities differ; which ones do is drawn.
     """
     differ = len({spec.priority for spec in workload.specs}) > 1
-    told = configuration_of(workload if differ else replace(workload, options=options_of(workload)))
-    return replace(spec, scheduling=json.dumps({**told, "parallelism": 1}))
+    configuration = configuration_of(workload if differ else replace(workload, options=options_of(workload)))
+    return replace(spec, scheduling=json.dumps({**configuration, "parallelism": 1}))
 
 
 def with_configuration(spec: TargetSpec, workload: PodsWorkload) -> tuple[TargetSpec, PodsWorkload]:
@@ -189,11 +192,14 @@ class OneByOne:
 class Beside:
     """An engine of kvbench's that follows kube-scheduler pod by pod, and what comes out."""
 
-    def __init__(self, workload: PodsWorkload) -> None:
-        self.scheduler = Scheduler(workload.nodes, workload.specs, workload.spec_of, options_of(workload))
+    def __init__(self, workload: PodsWorkload, rules: VersionRules = CURRENT) -> None:
+        self._rules = rules
+        specs = [rules.adapt(spec) for spec in workload.specs]
+        self.scheduler = Scheduler(workload.nodes, specs, workload.spec_of, options_of(workload))
         self._places = {node.name: place for place, node in enumerate(self.scheduler.nodes)}
         self._pods: dict[str, int] = {}
-        self.found = Judgement(enough=enough_of(self.scheduler))
+        enough = enough_of(self.scheduler)
+        self.found = Judgement(enough=enough, by_score=enough > 0 or rules.absolute_balance)
 
     def take(self, number: int, name: str, theirs: Answer) -> None:
         """Judge what kube-scheduler did with a pod, decide about the pod, and put it where kube-scheduler did."""
@@ -209,8 +215,8 @@ class Beside:
             found.victims += len(victims)
             put_on(self.scheduler.state, number, node)
             return
-        if found.enough:
-            wrong = examine(self.scheduler, number, name, node, found.enough)
+        if found.by_score:
+            wrong = examine(self.scheduler, number, name, node, found.enough or len(self._places), self._rules)
             found.wrong += [wrong] if wrong else []
         self.scheduler.place(np.array([number]))
         ours = self._answer(number)
@@ -231,7 +237,7 @@ class Beside:
 
 def judge(workload: PodsWorkload, target: LocalKubernetes, say: Callable[[int], None] = lambda pods: None) -> Judgement:
     """Have both sides place all pods. ``say`` gets the number of pods judged so far."""
-    beside = Beside(workload)
+    beside = Beside(workload, rules_of(target.version))
     texts = [PodText(pod_object(spec)) for spec in workload.specs]
     real = OneByOne(target)
     try:
@@ -248,7 +254,8 @@ def judge(workload: PodsWorkload, target: LocalKubernetes, say: Callable[[int], 
 
 
 def same_reason(text: str) -> tuple[str, ...]:
-    """What a reason says, whatever its order; without what kube-scheduler adds about preemption."""
+    """What a reason says, whatever its order; without what kube-scheduler adds about preemption and claims."""
+    text = text.partition(" no new claims to deallocate")[0]
     return tuple(sorted(text.partition(" preemption:")[0].strip().rstrip(".").split(", ")))
 
 
@@ -262,6 +269,7 @@ def as_dict(found: Judgement) -> dict[str, Any]:
         "pods": found.pods,
         "placed": found.placed,
         "alike": not found.differences,
+        "by_score": found.by_score,
         "differences": listed(found.differences),
         "reasons": listed(found.reasons),
         "sampling": sampling(found) if found.enough else None,

@@ -9,6 +9,7 @@ from typing import NamedTuple
 import psutil
 
 from kvbench.measure.process import ProcessTree
+from kvbench.targets.kubernetes import SCHEDULER
 from kvbench.targets.running import Member
 
 DECIDING_SHARE = 0.8
@@ -16,6 +17,7 @@ DECIDING_SHARE = 0.8
 BUSY_SHARE = 0.85
 """Of all cores."""
 OTHERS = "other programs"
+UNKNOWN = "unknown"
 
 
 class Limit(NamedTuple):
@@ -62,12 +64,11 @@ def limit_of(before: Use, after: Use, deciding_share: float, is_paced: bool) -> 
     most = f"{busiest} took most of them, {cores[busiest]:.1f} of {after.cores}"
     if is_paced:
         return Limit("workload", "pods were created at the workload's pace, and bound as fast")
-    if deciding_share > DECIDING_SHARE:
-        return Limit("kube-scheduler", f"it was deciding {100 * deciding_share:.0f} % of the time, one pod at a time")
+    scheduler_cores = cores.get(SCHEDULER, 0.0)
+    deciding = f"deciding {100 * deciding_share:.0f} % of the time on {scheduler_cores:.2f} cores"
+    # Decision time is wall time: it also grows while the scheduler waits for a core.
+    if min(deciding_share, scheduler_cores) > DECIDING_SHARE:
+        return Limit(SCHEDULER, f"it was {deciding}, one pod at a time")
     if busy > BUSY_SHARE:
         return Limit(busiest, f"the machine's cores were {100 * busy:.0f} % busy, and {most}")
-    return Limit(
-        "response times",
-        f"cores were {100 * busy:.0f} % busy and the scheduler decided {100 * deciding_share:.0f} % of the time: pods"
-        " waited for answers of the API server and its store",
-    )
+    return Limit(UNKNOWN, f"the cores were {100 * busy:.0f} % busy, and kube-scheduler was {deciding}")

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kvbench.compare.comparison import Comparison
+from kvbench.kubernetes.limits import UNKNOWN
 
 SHOWN = 3
 
@@ -24,7 +25,8 @@ def lines(comparison: Comparison) -> Iterator[str]:
 
 def of_phase(found: Mapping[str, Any]) -> Iterator[str]:
     """What limited it, what a decision takes, and the figure that Kubernetes' own benchmark would give."""
-    yield f"limited by {found['limit']}: {found['limit_reason']}"
+    limit = "no limit found" if found["limit"] == UNKNOWN else f"limited by {found['limit']}"
+    yield f"{limit}: {found['limit_reason']}"
     times = found["decisions_by_plugin"]
     if times["decision_us"]:
         points, plugins = shown(times["extension_points_us"]), shown(times["plugin_calls_us"])

@@ -8,11 +8,15 @@ import pytest
 
 from kvbench.config.pods import PodsWorkload
 from kvbench.kubernetes.conformance import Judgement, for_judging, judge, same_reason
+from kvbench.kubernetes.versions import CURRENT, rules_of
 from kvbench.sched.columns import Options
 from kvbench.sched.objects import HOSTNAME, Node, Pod
 from kvbench.targets import launch
+from kvbench.targets.found import find_all
 from kvbench.targets.kubernetes import LocalKubernetes
+from kvbench.targets.running import TargetError
 from kvbench.targets.spec import parse_target
+from kvbench.targets.versions import minor_version
 from tests.kubernetes import unlike
 
 
@@ -21,9 +25,11 @@ def sampled(seed: int, pods: int) -> PodsWorkload:
     return replace(unlike.workload(seed, pods, machines=300), options=Options(percentage=0))
 
 
-def judged(workload: PodsWorkload, folder: Path, told: PodsWorkload | None = None) -> Judgement:
-    """``told``: what kube-scheduler is started with, where that is something else."""
-    target = launch.start(for_judging(parse_target("kubernetes"), told or workload), folder)
+def judged(
+    workload: PodsWorkload, folder: Path, configured: PodsWorkload | None = None, text: str = "kubernetes"
+) -> Judgement:
+    """``configured``: what kube-scheduler is started with, where that is something else."""
+    target = launch.start(for_judging(parse_target(text), configured or workload), folder)
     try:
         assert isinstance(target, LocalKubernetes)
         return judge(workload, target)
@@ -34,7 +40,8 @@ def judged(workload: PodsWorkload, folder: Path, told: PodsWorkload | None = Non
 @pytest.mark.slow
 def test_pods_are_placed_as_kube_scheduler_does(kubernetes: str, tmp_path: Path) -> None:
     found = judged(unlike.workload(1, 150), tmp_path)
-    assert found.differences == [] and found.reasons == []
+    assert found.is_good and found.reasons == []
+    assert found.by_score == (minor_version(kubernetes) < (1, 36))
     assert found.pods == 150 and found.placed > 75
 
 
@@ -43,7 +50,8 @@ def test_pods_are_placed_as_kube_scheduler_does(kubernetes: str, tmp_path: Path)
 @pytest.mark.parametrize("seed", range(1, 6))
 def test_thousands_of_pods_are_placed_as_kube_scheduler_does(kubernetes: str, tmp_path: Path, seed: int) -> None:
     found = judged(unlike.workload(seed, 2000), tmp_path)
-    assert found.differences == [] and found.reasons == []
+    assert found.is_good and found.reasons == []
+    assert found.by_score == (minor_version(kubernetes) < (1, 36))
     assert found.placed > 1000
 
 
@@ -59,7 +67,7 @@ def test_choices_by_another_rule_are_found(kubernetes: str, tmp_path: Path) -> N
     """kube-scheduler prefers full nodes where empty ones are expected."""
     workload = sampled(1, 40)
     full = replace(workload, options=replace(workload.options, most_allocated=True))
-    found = judged(workload, tmp_path, told=full)
+    found = judged(workload, tmp_path, configured=full)
     assert len(found.wrong) > 10 and found.not_allowed == 0 and not found.is_good
 
 
@@ -87,5 +95,24 @@ def test_no_more_pods_give_way_than_necessary(kubernetes: str, tmp_path: Path) -
         spec_of=np.array([0] * 6 + [1] * 3),
     )  # fmt: skip
     found = judged(workload, tmp_path)
-    assert found.wrong == [] and found.differences == []
+    assert found.is_good
     assert (found.placed, found.made_room, found.victims) == (9, 3, 3)
+
+
+def test_rules_by_version() -> None:
+    assert rules_of("1.36.8") == rules_of("1.37.2+k3s1") == rules_of("0.0.0-master+$Format:%H$") == CURRENT
+    assert rules_of("1.35.0").absolute_balance and rules_of("1.38.0-rc.0").empty_selector_counts_all
+    with pytest.raises(TargetError, match="cannot be judged"):
+        rules_of("1.33.4")
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_an_older_scheduler_is_judged_by_its_own_scores(tmp_path: Path) -> None:
+    older = [each for each in find_all("kubernetes") if minor_version(each.version) in ((1, 34), (1, 35))]
+    if not older:
+        pytest.skip("kvbench servers install kubernetes@1.34.3")
+    text = f"kubernetes?binary={older[0].path}"
+    assert launch.check_startable(parse_target(text)).paths == older[0].paths
+    found = judged(unlike.workload(2, 400), tmp_path, text=text)
+    assert found.differences and found.wrong == [] and found.reasons == [] and found.is_good
