@@ -136,10 +136,19 @@ class Kind:
             for each in self.spec.get("tolerations", ())
         )
 
+    def untolerated(self, node: Node) -> list[Content]:
+        """The taints that keep these pods off a node."""
+        return [each for each in node.taints if each["effect"] != "PreferNoSchedule" and not self.tolerates(each)]
+
+    def spreads_over(self, node: Node, term: Content) -> bool:
+        """Whether a spread constraint's inclusion policies count a node."""
+        if term.get("nodeTaintsPolicy") == "Honor" and self.untolerated(node):
+            return False
+        return term.get("nodeAffinityPolicy") == "Ignore" or self.selects(node)
+
     def why_not_on(self, node: Node) -> str:
         """Why the node is no place for these pods whatever else runs there; empty when it is one."""
-        kept_off = [each for each in node.taints if each["effect"] != "PreferNoSchedule" and not self.tolerates(each)]
-        if kept_off:
+        if kept_off := self.untolerated(node):
             return f"does not tolerate the taint {kept_off[0]['key']}"
         return "" if self.selects(node) else "does not want a node with such labels"
 
@@ -278,14 +287,14 @@ class Placements:
 
     def _skewed(self, kind: Kind, term: Content) -> Iterator[str]:
         """A constraint that forbids; the counts only grew, so what held when each pod came holds in the end."""
-        if term["whenUnsatisfiable"] != "DoNotSchedule":
-            return
+        if term["whenUnsatisfiable"] != "DoNotSchedule" or not any(term.get("labelSelector", {}).values()):
+            return  # An empty selector counts no pods.
         names = [each["topologyKey"] for each in kind.spec["topologySpreadConstraints"]
                  if each["whenUnsatisfiable"] == "DoNotSchedule"]  # fmt: skip
         counts: dict[str, int] = defaultdict(int)
         homes: set[str] = set()
         for node in self.nodes.values():
-            if kind.selects(node) and all(name in node.labels for name in names):
+            if kind.spreads_over(node, term) and all(name in node.labels for name in names):
                 domain = node.labels[term["topologyKey"]]
                 counts[domain] += sum(count for other, count in node.runs.items() if other.is_meant(term, kind))
                 if node.runs[kind]:

@@ -1,6 +1,7 @@
 """A CSV file as rows that know their line, whichever way a spreadsheet saved it; and the numbers in it."""
 
 import csv
+import difflib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -73,7 +74,7 @@ def whole_number(text: str) -> int:
     raise ValueError("is no whole number")
 
 
-def read_csv(path: Path, shown: str, columns: Sequence[str]) -> list[Row]:
+def read_csv(path: Path, shown: str, columns: Sequence[str], optional: Sequence[str] = ()) -> list[Row]:
     """The rows below the header, without empty ones. Raises ConfigError for what is no table of these columns."""
     try:
         with path.open("rb") as file:
@@ -87,6 +88,13 @@ def read_csv(path: Path, shown: str, columns: Sequence[str]) -> list[Row]:
     lines = cells(text, shown, separator)
     names = next(found for line, found in lines if line == header)
     position = {name: place for place, name in enumerate(map(column_name, names)) if name}
+    for column in optional:
+        misspelt = difflib.get_close_matches(column, position, n=1, cutoff=0.8)
+        if misspelt and column not in position:
+            raise ConfigError(f'{shown}:{header}: the column "{column}" is missing{nearest(column, misspelt)}')
+        if [*map(column_name, names)].count(column) > 1:
+            raise ConfigError(f'{shown}:{header}: has the column "{column}" twice')
+    columns = [*columns, *(column for column in optional if column in position)]
     found = []
     for line, row in lines:
         if not any(row):

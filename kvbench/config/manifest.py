@@ -136,7 +136,13 @@ def spread(table: Table, own: Labels) -> Spread:
     if "minDomains" in table.values and not required:
         table.fail("minDomains", 'goes with whenUnsatisfiable = "DoNotSchedule" only')
     return Spread(
-        table.text("topologyKey"), selector(table, own), table.integer("maxSkew"), required, table.integer("minDomains")
+        table.text("topologyKey"),
+        selector(table, own),
+        table.integer("maxSkew"),
+        required,
+        table.integer("minDomains"),
+        honors_affinity=one_of(table, "nodeAffinityPolicy", ("Honor", "Ignore")) == "Honor",
+        honors_taints=one_of(table, "nodeTaintsPolicy", ("Honor", "Ignore")) == "Honor",
     )
 
 

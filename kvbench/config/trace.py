@@ -1,5 +1,6 @@
 """Traces of clusters that share GPUs: two CSV files of the user's, checked row by row."""
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -25,8 +26,8 @@ TRACE: KeyTable = {
     "folder": Key("text", "Where the two files are. `--trace FOLDER` says it, too.", ""),
     "nodes": Key("text", "The file of the nodes: `sn`, `cpu_milli`, `memory_mib`, `gpu`, `model`.",
                  "openb_node_list_all_node.csv"),
-    "pods": Key("text", "The file of the pods: `name`, `cpu_milli`, `memory_mib`, `num_gpu`, `gpu_milli`, `gpu_spec`,"
-                " `creation_time`.", "openb_pod_list_default.csv"),
+    "pods": Key("text", "The file of the pods: `name`, `cpu_milli`, `memory_mib`, `num_gpu`, `gpu_milli`, and"
+                " optionally `gpu_spec` and `creation_time`.", "openb_pod_list_default.csv"),
     "skip_broken_rows": Key("true or false", "Rows that cannot be meant are left out and counted. Else the first one"
                             " ends the command.", False),
     "policies": Key("list of texts", f"Which of {', '.join(f'`{name}`' for name in POLICIES)}.", default_said="all"),
@@ -40,7 +41,11 @@ TOP: KeyTable = {
     "trace": Key("table", "", {}),
 }
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu", "model")
-POD_COLUMNS = ("name", "cpu_milli", "memory_mib", "num_gpu", "gpu_milli", "gpu_spec", "creation_time")
+POD_COLUMNS = ("name", "cpu_milli", "memory_mib", "num_gpu", "gpu_milli")
+OPTIONAL_COLUMNS = ("gpu_spec", "creation_time")
+TOTAL = re.compile(r"(grand |sub)?totals?:?|sum:?", re.IGNORECASE)
+OBJECT_NAME = re.compile(r"[a-z.-]+|.*[0-9].*")
+"""What looks like the name of a node or a pod rather than the caption of a row."""
 MIB = 1 << 20
 Item = TypeVar("Item")
 
@@ -137,7 +142,7 @@ def trace_file(workload: TraceWorkload, key: str) -> Path:
         raise ConfigError(
             f"{workload.name}: needs a trace: --trace FOLDER, with {workload.nodes} and {workload.pods} from {SOURCE}"
         )
-    folder, name = Path(workload.folder), workload.nodes if key == "nodes" else workload.pods
+    folder, name = Path(workload.folder).expanduser(), workload.nodes if key == "nodes" else workload.pods
     if folder.is_file():
         raise ConfigError(f"--trace {folder}: is a file; give the folder that it is in")
     if not folder.is_dir():
@@ -163,7 +168,7 @@ class Rows:
     def read(self, path: Path, columns: Sequence[str], one: Callable[[Row], Item]) -> list[Item]:
         """What ``one`` makes of each row. Raises ConfigError for the first broken one, unless they are skipped."""
         found = []
-        for row in read_csv(path, str(path), columns):
+        for row in read_csv(path, str(path), columns, OPTIONAL_COLUMNS):
             try:
                 found.append(one(row))
             except RowError as problem:
@@ -179,14 +184,20 @@ class Names:
 
     def __init__(self) -> None:
         self.lines: dict[str, int] = {}
+        self.sums = (0, 0)
+        """CPU and memory of the rows so far."""
 
-    def new(self, row: Row, column: str) -> str:
-        """The row's name. Raises RowError where it is missing or another row's."""
+    def new(self, row: Row, column: str, cpu: int, memory: int) -> str:
+        """The row's name. Raises RowError where it is missing or another row's, and for a row of totals."""
         name = row.text(column)
         if not name:
             raise RowError(f"{column} is empty")
         if name in self.lines:
             raise RowError(f'"{name}" is in line {self.lines[name]}, too')
+        adds_up = len(self.lines) > 1 and (cpu, memory) == self.sums
+        if TOTAL.fullmatch(name) or (adds_up and not OBJECT_NAME.fullmatch(name)):
+            raise RowError(f'"{name}" is a row of totals: delete it')
+        self.sums = (self.sums[0] + cpu, self.sums[1] + memory)
         self.lines[name] = row.line
         return name
 
@@ -202,7 +213,7 @@ class NodeReader:
         cpu = row.whole("cpu_milli", 1, MEMORY_MAX)
         memory = row.whole("memory_mib", 1, MEMORY_MAX // MIB) * MIB
         gpus, model = row.whole("gpu", 0, GPUS_MAX), row.text("model")
-        name = self.names.new(row, "sn")
+        name = self.names.new(row, "sn", cpu, memory)
         labels = {HOSTNAME: name} | ({GPU_MODEL: model} if gpus and model else {})
         return GpuNode(Node(name, (("cpu", cpu), ("memory", memory)), labels=tuple(sorted(labels.items()))), gpus)
 
@@ -220,11 +231,11 @@ class PodReader:
         memory = row.whole("memory_mib", 0, MEMORY_MAX // MIB) * MIB
         gpus = row.whole("num_gpu", 0, GPUS_MAX)
         share = row.whole("gpu_milli", 1 if gpus else 0, WHOLE)
-        created = row.whole("creation_time", 0, 1 << 62)
-        wanted = tuple(sorted({model.strip() for model in row.text("gpu_spec").split("|")} - {""}))
+        created = row.whole("creation_time", 0, 1 << 62) if "creation_time" in row.values else 0
+        wanted = tuple(sorted({model.strip() for model in row.values.get("gpu_spec", "").split("|")} - {""}))
         for model in wanted:
             if model not in self.models:
                 raise RowError(f'gpu_spec names "{model}", which no node has{nearest(model, self.models)}')
         affinity = ((Requirement(GPU_MODEL, "In", wanted),),) if gpus and wanted else None
         pod = Pod((("cpu", cpu), ("memory", memory)), affinity=affinity)
-        return created, self.names.new(row, "name"), GpuPod(pod, gpus, share if gpus else 0)
+        return created, self.names.new(row, "name", cpu, memory), GpuPod(pod, gpus, share if gpus else 0)

@@ -61,6 +61,8 @@ def pod_spec(pod: Pod) -> Content:
                         "maxSkew": each.max_skew,
                         "whenUnsatisfiable": "DoNotSchedule" if each.required else "ScheduleAnyway",
                         "minDomains": each.min_domains,
+                        **({} if each.honors_affinity else {"nodeAffinityPolicy": "Ignore"}),
+                        **({"nodeTaintsPolicy": "Honor"} if each.honors_taints else {}),
                         **selector(each.selector),
                     }
                     for each in pod.spreads

@@ -154,3 +154,19 @@ def test_the_published_trace_is_read_whole() -> None:
     trace = read(samples / "openb")
     assert (len(trace.nodes), len(trace.names), sum(node.gpus for node in trace.nodes)) == (1523, 8152, 6212)
     assert sum(trace.specs[spec].gpus * trace.specs[spec].share for spec in trace.spec_of) == 6_086_800
+
+
+def test_gpu_models_and_creation_times_are_optional(tmp_path: Path) -> None:
+    pods = "name,cpu_milli,memory_mib,num_gpu,gpu_milli\nb,1,1,2,1000\na,1,1,0,0\n"
+    assert read(write(tmp_path, pods)).names == ("b", "a")
+    with pytest.raises(ConfigError, match='did you mean "gpu_specs"'):
+        read(write(tmp_path, PODS.replace("gpu_spec", "gpu_specs")))
+
+
+@pytest.mark.parametrize("caption", ["total", "Gesamt"])
+def test_a_row_of_totals_is_no_node(tmp_path: Path, caption: str) -> None:
+    write(tmp_path, nodes=f"{NODES}{caption},192000,917504,10,\n")
+    with pytest.raises(ConfigError, match=f':5: "{caption}" is a row of totals'):
+        read(tmp_path)
+    assert len(read(tmp_path, "trace.skip_broken_rows=true").nodes) == 3
+    assert len(read(write(tmp_path, nodes=f"{NODES}big,192000,917504,10,T4\n")).nodes) == 4
