@@ -17,6 +17,10 @@ class ArtifactError(Exception):
         return self.what
 
 
+class NewerSchemaError(ArtifactError):
+    """An intact artifact that only a later kvbench can read."""
+
+
 def cannot_write(path: Path, error: OSError) -> ArtifactError:
     """Why ``path`` could not be written, from the system's error."""
     kept = "What was written before is intact"

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kvbench.artifact import context, pods, schema, timeline
-from kvbench.artifact.errors import ArtifactError
+from kvbench.artifact.errors import ArtifactError, NewerSchemaError
 from kvbench.artifact.files import NOT_OURS, json_lines, read_json
 from kvbench.artifact.phase_files import pieces, read_phases
 from kvbench.artifact.samples import Samples, of_folder, rows_of
@@ -106,7 +106,7 @@ def read(folder: str | os.PathLike[str], by_second: bool = True, stretches: int 
     if not isinstance(version, int):
         raise ArtifactError(f"{folder / schema.MANIFEST} is not as kvbench writes it", "take the run's own file again")
     if version > schema.VERSION:
-        raise ArtifactError(
+        raise NewerSchemaError(
             f"{folder} was written with schema {version}; this kvbench reads up to {schema.VERSION}",
             "read it with the kvbench that wrote it, or a newer one",
         )

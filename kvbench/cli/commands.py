@@ -129,6 +129,7 @@ def list_command(operations: bool, show: str | None, as_json: bool) -> None:
 def report(folders: tuple[Path, ...], out: Path | None) -> None:
     """Make a page with charts from the results in FOLDER; of several, one page that compares them.
 
+    Six or more results become a trend by date and commit.
     The page is one file that needs nothing else. Beside it are its charts as PNG and SVG.
     """
     from kvbench.cli.reporting import make_report
@@ -137,19 +138,22 @@ def report(folders: tuple[Path, ...], out: Path | None) -> None:
 
 
 @kvbench.command(short_help="Results for other tools.")
-@click.argument("folder", type=UserPath(exists=True, file_okay=False))
+@click.argument("folders", nargs=-1, required=True, metavar="FOLDER...", type=UserPath(exists=True, file_okay=False))
 @click.option("--format", "name", required=True,
               type=click.Choice(["csv", "pods-csv", "hgrm", "benchfmt", "pytest-benchmark", "github-action-benchmark",
-                                 "openmetrics"]),
+                                 "openmetrics", "otava"]),
               help="csv: a row per run; pods-csv: the queue and the nodes over time; "
-                   "hgrm: HdrHistogram's plotter; benchfmt: Go's benchstat.")  # fmt: skip
+                   "hgrm: HdrHistogram's plotter; benchfmt: Go's benchstat; otava: Apache Otava.")  # fmt: skip
 @click.option("--out", type=UserPath(), default=None,
-              help="Folder for the files; - prints the text itself.  [default: FOLDER/export]")  # fmt: skip
-def export(folder: Path, name: str, out: Path | None) -> None:
-    """Write the results in FOLDER as other tools read them."""
+              help="Folder for the files; - prints them.  [default: export, in the first FOLDER]")  # fmt: skip
+def export(folders: tuple[Path, ...], name: str, out: Path | None) -> None:
+    """Write the results in FOLDER in another tool's format. Several folders form a history, oldest first.
+
+    Runs that do not count are left out and named on standard error.
+    """
     from kvbench.cli.exporting import export_command
 
-    export_command(folder, name, out)
+    export_command(folders, name, out)
 
 
 @kvbench.command(short_help="Stored results side by side.")

@@ -12,10 +12,11 @@ from rich.text import Text
 from kvbench.artifact.errors import ArtifactError
 from kvbench.cli import consoles
 from kvbench.compare import benchmarks, numbers, ratio_text
-from kvbench.compare.comparison import Comparison, Side
+from kvbench.compare.comparison import Comparison, Side, printable
 from kvbench.compare.fault_costs import FAULTS
-from kvbench.compare.folders import comparison_of
-from kvbench.compare.metrics import METRICS, SCHEDULING, Metric
+from kvbench.compare.folders import check_alike, check_success, invalid_notes, of_runs, read_folders
+from kvbench.compare.metrics import ERRORS, METRICS, SCHEDULING, Metric
+from kvbench.compare.warnings import warning_lines
 
 
 def compare_command(folders: tuple[Path, ...], as_json: bool) -> None:
@@ -26,15 +27,21 @@ def compare_command(folders: tuple[Path, ...], as_json: bool) -> None:
             raise ArtifactError("folders and files cannot be compared", "give results of kvbench run, or JSON files")
         _compare_benchmarks(files, as_json)
         return
-    comparison = comparison_of(folders)
+    runs = read_folders(folders)
+    check_success(runs)
+    check_alike(runs)
+    comparison = of_runs(runs)
+    warnings = [*invalid_notes(runs), *warning_lines(comparison)]
     if as_json:
-        print(json.dumps(as_document(comparison), indent=2, ensure_ascii=False, allow_nan=False))
+        invalid = [{"folder": str(run.folder), "reason": run.invalid} for run in runs if run.invalid]
+        consoles.print_json({**as_document(comparison), "warnings": warnings, "invalid_runs": invalid})
         return
     console = consoles.stdout()
     for phase in comparison.phases:
         for operation in comparison.operations(phase):
             console.print(_table(comparison, phase, operation))
-    for line in (*ratio_text.sentences(comparison), *ratio_text.knees(comparison)):
+    notes = [f"warning: {printable(warning)}" for warning in warnings]
+    for line in (*ratio_text.sentences(comparison), *ratio_text.knees(comparison), *notes):
         console.print(line, highlight=False, markup=False, soft_wrap=True)
 
 
@@ -77,6 +84,9 @@ def _rows(
     for metric in metrics:
         if metric.of_operation or first:
             yield from ((metric, side) for side in comparison.sides)
+    runs = [run for side in comparison.sides for run in side.of_phase(phase).values()]
+    if first and any(each.get("errors") for run in runs for each in run["operations"].values()):
+        yield from ((ERRORS, side) for side in comparison.sides)
     for metric in (*FAULTS, *(SCHEDULING if first else ())):
         if any(comparison.figure(side, phase, operation, metric) for side in comparison.sides):
             yield from ((metric, side) for side in comparison.sides)
@@ -97,7 +107,7 @@ def _table(comparison: Comparison, phase: str, operation: str) -> Table:
         is_first = side is comparison.sides[0]
         table.add_row(
             Text("" if named == metric.name else metric.titled(operation)),
-            Text(side.name),
+            Text(f"{side.name} ({side.mark})" if side.mark else side.name),
             metric.shown(figure.median) + (numbers.DOUBT if figure.is_doubtful else ""),
             spread,
             ratio_text.REFERENCE if is_first else ratio_text.cell(comparison.compared(side, phase, operation, metric)),
@@ -133,6 +143,8 @@ def _figure(comparison: Comparison, phase: str, operation: str, metric: Metric, 
         "most": figure and figure.most,
         "runs": figure.runs if figure else 0,
         "doubtful": bool(figure and figure.is_doubtful),
+        "counts": bool(side.valid.runs),
+        "invalid_runs": len(side.of_phase(phase)) - len(side.valid.of_phase(phase)),
         "ratio": None,
     }
     if side is comparison.sides[0]:

@@ -55,6 +55,7 @@ def settled(options: GateOptions) -> GateOptions:
         found = {key: value for key, value in keys.values.items() if getattr(options, key) in (None, ())}
         places = {key: keys.places[key] for key in found}
         found["workload"] = keys.workload
+        places["workload"] = f"{options.workload}: gate.workload"
     # Those for the table [gate] are in it now.
     found["settings"] = tuple(setting for setting in options.settings if not setting.lstrip().startswith("gate."))
     for key in WITH_DEFAULTS:

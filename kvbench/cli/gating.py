@@ -4,6 +4,7 @@ import json
 import os
 import secrets
 import sys
+import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -11,7 +12,9 @@ from pathlib import Path
 
 import click
 
+from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError, cannot_write
+from kvbench.artifact.files import write_json
 from kvbench.cli import consoles
 from kvbench.cli.gate_options import GateOptions, parse_duration, settled
 from kvbench.cli.running import confirm, default_folder
@@ -46,6 +49,8 @@ ABORT = 128
 def gate_command(options: GateOptions) -> int:
     """Carry out one ``kvbench gate``. Returns the exit code."""
     try:
+        _check_writable("--junit", options.junit)
+        _check_writable("--markdown", options.markdown)
         options = settled(options)
         result = judge(options, ("kvbench", *click.get_current_context().obj))
     except Exception as error:
@@ -84,7 +89,7 @@ def judge(
 
     ``command``: for the manifests. ``new_folder``: takes a name and says where runs go if ``--out`` does not.
     """
-    sides = str(options.baseline), str(options.candidate)
+    sides = os.path.expanduser(str(options.baseline)), os.path.expanduser(str(options.candidate))
     files = [is_benchmarks(side) and not is_target(side) for side in sides]
     if any(files):
         _check_stored(options, files)
@@ -95,6 +100,8 @@ def judge(
         _check_stored(options, stored)
         return judge_stored(*sides, thresholds)
     if options.workload is None:
+        if "workload" in options.places:
+            raise ConfigError(f'{options.place("workload")} is missing: add a line such as workload = "put" to [gate]')
         raise ConfigError("a workload is needed, such as: kvbench gate put --baseline ... --candidate ...")
     seed = secrets.randbelow(2**31) if options.seed is None else options.seed
     workload = with_load(load_for_run(str(options.workload), options.settings), threads=None, cpus=(), seed=seed)
@@ -117,8 +124,22 @@ def judge(
     budget_s = parse_duration(str(options.budget), options.place("budget"))
     request = GateRequest(run, thresholds, pairs_max, budget_s, alternates, options.self_test)
     result = carry_out(request, make_display())
+    write_json(run.out / schema.GATE, reports.as_document(result))
     consoles.tell_results(run.out)
     return result
+
+
+def _check_writable(option: str, path: Path | None) -> None:
+    """Try a report's path before the work. Creates nothing, since it may lie in --out. Raises ConfigError."""
+    if path is None:
+        return
+    try:
+        if not path.exists():
+            tempfile.TemporaryFile(dir=next(each for each in path.resolve().parents if each.exists())).close()
+        elif not path.is_fifo():
+            os.close(os.open(path, os.O_WRONLY))
+    except OSError as error:
+        raise ConfigError(f"{option} {path} cannot be written: {error.strerror}; give another file") from None
 
 
 def _check_stored(options: GateOptions, stored: list[bool]) -> None:

@@ -58,6 +58,8 @@ def study_command(options: StudyOptions) -> int:
     with open_folder(plan, path, options.seed, command) as folder:
         outcome = _make(folder, options, command, made)
         if outcome.ended_by is None and folder.made:
+            for note in folder.invalid_notes():
+                _say(f"warning: left out: {note}")
             _answer(folder, options)
     _tell_failures(plan, path, outcome)
     return _exit_code(outcome)
@@ -83,6 +85,8 @@ def _make(folder: StudyFolder, options: StudyOptions, command: tuple[str, ...], 
         return RunOutcome(None)
     for reason in plan.left_out:
         _say(reason)
+    for note in folder.invalid_notes():
+        _say(f"to be run again: {note}")
     requests = requests_of(folder, command)
     if not options.yes:
         for request in requests.values():

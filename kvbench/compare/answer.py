@@ -15,6 +15,8 @@ from kvbench.stats.verdict import POD
 NAMED_MAX = 3
 """Of more others than this, the nearest and the furthest are named."""
 
+FAILED_SHARE_NAMED = 0.001
+"""A larger share of failed requests is part of the answer; a smaller one is a warning."""
 EARLY_S = 0.5
 """When nothing had succeeded for so long before a fault, the fault was not what began it."""
 
@@ -65,10 +67,29 @@ def subject_of(comparison: Comparison) -> Subject | None:
 
 def answer(comparison: Comparison, names: Sequence[str] = ()) -> Answer:
     """What came out. ``names``: what the sides are called, if not by their own names."""
-    subject = subject_of(comparison)
-    if subject is None:
+    if subject_of(comparison) is None:
         return Answer("No request succeeded, so there is nothing to compare.")
-    called = names or [side.name for side in comparison.sides]
+    named = list(zip(comparison.sides, names or [side.name for side in comparison.sides], strict=True))
+    valid = Comparison(tuple(side.valid for side, _ in named if side.valid.runs))
+    subject = subject_of(valid)
+    if subject is None:
+        return Answer("No run counts, so there is no answer.")
+    found = _of_valid(valid, [name for side, name in named if side.valid.runs], subject)
+    marks = [f"{name}{':' if side.valid.runs else ''} {side.mark}." for side, name in named if side.mark]
+    return Answer(" ".join([found.text, *marks]), found.sure)
+
+
+def failure_notes(comparison: Comparison, names: Sequence[str], phase: str) -> list[str]:
+    """A sentence on the sides that failed many requests, which throughput and percentiles leave out."""
+    failing = []
+    for side, name in zip(comparison.sides, names, strict=True):
+        failed, total = metrics.failures_of(side.of_phase(phase).values())
+        if failed > FAILED_SHARE_NAMED * total:
+            failing.append(f"{numbers.percent_of_few(failed / total)} on {name}")
+    return [f"Requests failed: {_listed(failing)}."] if failing else []
+
+
+def _of_valid(comparison: Comparison, called: Sequence[str], subject: Subject) -> Answer:
     of_faults = _of_faults(comparison, called, subject)
     if of_faults is not None:
         return of_faults
@@ -80,10 +101,13 @@ def answer(comparison: Comparison, names: Sequence[str] = ()) -> Answer:
         figure = comparison.figure(side, subject.phase, subject.operation, subject.metric)
         if figure is not None and figure.median > 0:
             ranked.append(Ranked(side, name, figure))
+    if not ranked:
+        return Answer(f"In most runs no {subject.operation} request succeeded.")
     ranked.sort(key=lambda each: each.figure.median, reverse=subject.metric.higher_is_better)
     where = f"In phase {subject.phase}: " if len(comparison.phases) > 1 else ""
     found = _of_one(comparison, ranked[0], subject) if len(ranked) == 1 else _of_several(ranked, subject)
-    return Answer(" ".join([where + found.text, *_limits(comparison, called, [subject.phase])]), found.sure)
+    notes = [*failure_notes(comparison, called, subject.phase), *_limits(comparison, called, [subject.phase])]
+    return Answer(" ".join([where + found.text, *notes]), found.sure)
 
 
 def _of_faults(comparison: Comparison, called: Sequence[str], subject: Subject) -> Answer | None:
@@ -178,7 +202,7 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
         between = f"No difference was seen between {names} in {what}"
         between = "Between these no difference was seen" if said else between
         said.append(f"{between}; one {one} would have been.")
-    sure = next((ratio_text.how_sure(ratio) for _, ratio in ratios if ratio), "how they compare is not known")
+    sure = ratio_text.how_sure_of_all(ratio for _, ratio in ratios)
     return Answer(" ".join(said), f"{sure[0].upper()}{sure[1:]}.")
 
 
@@ -204,7 +228,7 @@ def _limits(comparison: Comparison, called: Sequence[str], phases: Sequence[str]
         if any(run["verdict"] == "generator-bound" for phase in phases for run in side.of_phase(phase).values())
     ]
     when = " in some phases" if len(phases) > 1 else ""
-    return [f"kvbench itself was the limit of {_listed(limited)}{when}: the store can do more."] if limited else []
+    return [f"kvbench itself was the limit of {_listed(limited)}{when}: the store may do more."] if limited else []
 
 
 def _listed(parts: Sequence[str]) -> str:

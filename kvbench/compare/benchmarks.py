@@ -8,20 +8,24 @@ import json
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from glob import glob, has_magic
+from itertools import combinations
 from pathlib import Path
 from typing import Any
 
 from kvbench.artifact.errors import ArtifactError
 from kvbench.compare import numbers
-from kvbench.compare.comparison import Comparison, Side
+from kvbench.compare.comparison import Comparison, Side, with_distinct_names
 from kvbench.compare.folders import REPEATS_MAX
+from kvbench.compare.identity import result_names
 from kvbench.compare.metrics import Metric, Run
 
 PHASE = "benchmarks"
 FILE_BYTES_MAX = 256 << 20
 """With --benchmark-save-data a file has every round of every benchmark."""
+PAIR_GAP_MAX = timedelta(hours=6)
+"""Files written further apart are not a pair."""
 REMEDY = "give a file that `pytest --benchmark-json FILE` wrote"
 
 
@@ -84,7 +88,10 @@ def read_one(path: Path) -> BenchmarkFile:
         raise ArtifactError(f"{path} is not as pytest-benchmark writes its results", REMEDY) from None
     if not benchmarks:
         raise ArtifactError(f"{path} holds no benchmark", "run them: --benchmark-enable, without --benchmark-skip")
-    return BenchmarkFile(path, written, machine, str(commit.get("id", ""))[:10], benchmarks)
+    # Older files give UTC without saying so.
+    written = written if written.tzinfo else written.replace(tzinfo=UTC)
+    digest = "" if commit.get("id") in (None, "unversioned", "unknown") else str(commit["id"])
+    return BenchmarkFile(path, written, machine, digest[:10], benchmarks)
 
 
 def _times(stats: Mapping[str, Any]) -> dict[str, float]:
@@ -97,24 +104,25 @@ def _times(stats: Mapping[str, Any]) -> dict[str, float]:
 
 def check_alike(files: Sequence[BenchmarkFile]) -> None:
     """Refuse files of unlike machines. Raises ArtifactError, which names the difference."""
-    first = _hardware(files[0])
-    for file in files[1:]:
-        own = _hardware(file)
-        found = [f"{name}: {first[name]} and {own[name]}" for name in first if first[name] != own[name]]
+    for earlier, file in combinations(files, 2):
+        first, own = _hardware(earlier), _hardware(file)
+        found = [f"{name}: {first[name]} and {own[name]}" for name in first if name in own and first[name] != own[name]]
         if found:
             raise ArtifactError(
-                f"{files[0].path} and {file.path} cannot be compared: {'; '.join(found)}",
+                f"{earlier.path} and {file.path} cannot be compared: {'; '.join(found)}",
                 "compare benchmarks of one machine",
             )
 
 
 def _hardware(file: BenchmarkFile) -> dict[str, Any]:
-    cpu = file.machine.get("cpu") or {}
-    return {
+    """What a file says of its machine. Older files have "brand" for "brand_raw", or nothing."""
+    cpu = file.machine["cpu"] if isinstance(file.machine.get("cpu"), dict) else {}
+    found = {
         "architecture": file.machine.get("machine"),
-        "processor": cpu.get("brand_raw"),
+        "processor": cpu.get("brand_raw") or cpu.get("brand"),
         "cores": cpu.get("count"),
     }
+    return {name: value for name, value in found.items() if value and value != "unknown"}
 
 
 def sides_of(baseline: Sequence[BenchmarkFile], candidate: Sequence[BenchmarkFile]) -> tuple[Side, Side]:
@@ -132,19 +140,24 @@ def sides_of(baseline: Sequence[BenchmarkFile], candidate: Sequence[BenchmarkFil
 def comparison_of(files: Sequence[BenchmarkFile]) -> Comparison:
     """Each file as a side of its own."""
     everything = {name for file in files for name in file.benchmarks}
-    return Comparison(
-        tuple(_side(str(file.path), [file], everything, place * REPEATS_MAX) for place, file in enumerate(files))
-    )
+    names = result_names([file.path.resolve() for file in files])
+    sides = [
+        _side(str(file.path), [file], everything, place * REPEATS_MAX, names[file.path.resolve()])
+        for place, file in enumerate(files)
+    ]
+    return Comparison(with_distinct_names(sides))
 
 
 def were_made_in_turn(baseline: Sequence[BenchmarkFile], candidate: Sequence[BenchmarkFile]) -> bool:
     """Whether the n-th file of one side was written as neighbour of the other's n-th, whichever of them came first."""
     order = sorted([(file.written, 0) for file in baseline] + [(file.written, 1) for file in candidate])
     pairs = zip(order[::2], order[1::2], strict=False)
-    return len(baseline) == len(candidate) and all(first[1] != second[1] for first, second in pairs)
+    return len(baseline) == len(candidate) and all(
+        first[1] != second[1] and second[0] - first[0] <= PAIR_GAP_MAX for first, second in pairs
+    )
 
 
-def _side(key: str, files: Sequence[BenchmarkFile], common: set[str], first: int) -> Side:
+def _side(key: str, files: Sequence[BenchmarkFile], common: set[str], first: int, name: str = "") -> Side:
     runs: list[Mapping[str, Any]] = [
         {
             "target": {"kind": "pytest-benchmark"},
@@ -155,5 +168,5 @@ def _side(key: str, files: Sequence[BenchmarkFile], common: set[str], first: int
         for number, file in enumerate(files, 1)
     ]
     commits = sorted({file.commit for file in files} - {""})
-    name = files[0].path.name if len(files) == 1 else f"{files[0].path.name} to {files[-1].path.name}"
+    name = name or (files[0].path.name if len(files) == 1 else f"{files[0].path.name} to {files[-1].path.name}")
     return Side(key, f"{name} ({commits[0]})" if len(commits) == 1 else name, tuple(runs))

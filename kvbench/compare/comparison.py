@@ -1,15 +1,17 @@
 """Figures of each side over its runs, and the ratio of each side to the first one."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
 import numpy as np
 
+from kvbench.compare.identity import distinct
 from kvbench.compare.metrics import MEMORY, Metric, Run
 from kvbench.compare.pairs import Ratio, ratio_of_medians, ratio_of_pairs
 
+DOES_NOT_COUNT = "does not count"
 KEYS_RATIO_MAX = 1.01
 """Memory is compared at equal contents only: up to this ratio of distinct keys."""
 
@@ -29,6 +31,19 @@ class Side:
         """The runs of one phase by pair: runs of two sides with the same number were made as neighbours."""
         found = {int(run["repeat"]): run for run in self.runs if run["phase"] == phase}
         return dict(sorted(found.items()))
+
+    @cached_property
+    def valid(self) -> "Side":
+        """The same side with only the runs that count."""
+        return replace(self, runs=tuple(run for run in self.runs if not run.get("invalid")))
+
+    @property
+    def mark(self) -> str:
+        """What stands beside its figures if some of its runs do not count."""
+        total, valid = (len({run["repeat"] for run in side.runs}) for side in (self, self.valid))
+        if valid == total:
+            return ""
+        return f"{total - valid} of {total} runs not counted" if valid else DOES_NOT_COUNT
 
 
 @dataclass(frozen=True)
@@ -76,7 +91,14 @@ def sides_of(runs: Iterable[Run]) -> tuple[Side, ...]:
         found.setdefault(key_of(run["target"]), []).append(run)
     sides = [Side(key, name_of(own[0]["target"]), tuple(own)) for key, own in found.items()]
     # The first one's first run may have failed, and its others come late.
-    return tuple(sorted(sides, key=lambda side: int(side.runs[0]["target"].get("position", 0))))
+    sides.sort(key=lambda side: int(side.runs[0]["target"].get("position", 0)))
+    return with_distinct_names(sides)
+
+
+def with_distinct_names(sides: Sequence[Side]) -> tuple[Side, ...]:
+    """The sides, numbered where the same target was given more than once."""
+    names = distinct(side.name for side in sides)
+    return tuple(replace(side, name=name) for side, name in zip(sides, names, strict=True))
 
 
 @dataclass(frozen=True)
@@ -96,7 +118,8 @@ class Comparison:
         return tuple(dict.fromkeys(name for run in runs for name in run["operations"]))
 
     def figure(self, side: Side, phase: str, operation: str, metric: Metric) -> Figure | None:
-        """Median and range over the side's runs; None where no run knows it."""
+        """Median and range over the runs that count, or over all if none does; None where no run knows it."""
+        side = side.valid if side.valid.runs else side
         runs = side.of_phase(phase).values()
         known = _readings(side.of_phase(phase), operation, metric, facts_only=False).values()
         if not known:
@@ -106,8 +129,10 @@ class Comparison:
 
     def compared(self, side: Side, phase: str, operation: str, metric: Metric) -> Compared:
         """The side's figure over the first side's, of the pairs in which both have one that is a fact."""
-        first, own = self.sides[0].of_phase(phase), side.of_phase(phase)
-        if metric is MEMORY and not _hold_same_keys([*first.values(), *own.values()]):
+        if not side.valid.runs or not self.sides[0].valid.runs:
+            return Compared(None, f"reference {DOES_NOT_COUNT}" if side.valid.runs else DOES_NOT_COUNT)
+        first, own = self.sides[0].valid.of_phase(phase), side.valid.of_phase(phase)
+        if metric is MEMORY and not hold_same_keys([*first.values(), *own.values()]):
             return Compared(None, "different numbers of keys")
         left = _readings(first, operation, metric, facts_only=True)
         right = _readings(own, operation, metric, facts_only=True)
@@ -115,6 +140,8 @@ class Comparison:
             known = [_readings(runs, operation, metric, facts_only=False).values() for runs in (first, own)]
             if all(values and not any(values) for values in known):
                 return Compared(None, "")
+            if all(known) and not all(map(any, known)):
+                return Compared(None, "one side has 0")
             doubtful = any(metric.is_doubtful(run, operation) for run in (*first.values(), *own.values()))
             return Compared(None, "too few values beyond it" if doubtful else "not known of both")
         if not first.keys() & own.keys():
@@ -138,7 +165,8 @@ def _readings(runs: Mapping[int, Run], operation: str, metric: Metric, facts_onl
     return found
 
 
-def _hold_same_keys(runs: Sequence[Run]) -> bool:
+def hold_same_keys(runs: Sequence[Run]) -> bool:
+    """Whether the runs wrote about the same number of keys, so that their memory compares."""
     keys = [int(run["client"].get("keys_touched", 0)) for run in runs]
     return not keys or max(keys) <= KEYS_RATIO_MAX * min(keys)
 

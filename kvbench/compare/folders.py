@@ -2,13 +2,17 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from kvbench.artifact.errors import ArtifactError
-from kvbench.artifact.reader import Artifact, artifact_folders, read
+from kvbench.artifact import schema, validity
+from kvbench.artifact.errors import ArtifactError, NewerSchemaError
+from kvbench.artifact.files import NOT_OURS
+from kvbench.artifact.reader import Artifact, read
 from kvbench.artifact.summary import of_artifact
-from kvbench.compare.comparison import Comparison, Side, key_of, name_of
+from kvbench.compare.comparison import Comparison, Side, key_of, name_of, printable, with_distinct_names
+from kvbench.compare.identity import result_names
 from kvbench.compare.metrics import Run
 from kvbench.compare.sameness import differences
 
@@ -23,12 +27,16 @@ class StoredRun:
     folder: Path
     manifest: dict[str, Any]
     phases: tuple[Run, ...]
-    """Its entries as in a summary."""
+    """Its entries as in a summary; none if it cannot be read or measured nothing."""
+    invalid: str = ""
+    """Why it does not count (``artifact.validity``); empty if it does."""
+    is_partial: bool = False
+    """Whether it was interrupted or killed."""
 
-    @property
+    @cached_property
     def result(self) -> Path:
         """The folder of the command that made it: runs of one command were made in turn, those of two were not."""
-        return self.folder.parent.resolve()
+        return self.folder.resolve().parent
 
     @property
     def target(self) -> str:
@@ -37,39 +45,74 @@ class StoredRun:
 
 
 def read_runs(folder: Path) -> list[StoredRun]:
-    """The runs in a result's folder, or the one of a single artifact. Raises ArtifactError when none was measured."""
-    runs = [stored_run(read(path, by_second=False), path.name) for path in artifact_folders(folder)]
-    return with_success(folder, runs)
+    """Every run in a result's or a single run's folder, whether it counts or not. Raises ArtifactError."""
+    return [read_run(path, path.name)[0] for path in run_folders(folder)]
 
 
-def stored_run(artifact: Artifact, called: str) -> StoredRun:
-    """One artifact's run. ``called``: its name in the entries. Raises ArtifactError when its manifest is damaged."""
+def run_folders(folder: Path) -> list[Path]:
+    """The folders of a result's runs, damaged ones included. Raises ArtifactError if there are none."""
     try:
-        run = StoredRun(artifact.folder, artifact.manifest, tuple(of_artifact(artifact, called)["runs"]))
-        is_whole = all(isinstance(entry["repeat"], int) and key_of(entry["target"]) for entry in run.phases)
-    except (AttributeError, KeyError, TypeError, ValueError):
-        is_whole = False
-    if not is_whole:
-        raise ArtifactError(
-            f"{artifact.folder / 'manifest.json'} is not as kvbench writes it", "take the run's own file again"
-        )
-    return run
-
-
-def with_success(folder: Path, runs: Sequence[StoredRun]) -> list[StoredRun]:
-    """The runs of a folder in which a request succeeded. Raises ArtifactError when there is none."""
-    found = [run for run in runs if any(_has_success(entry) for entry in run.phases)]
+        found = [folder] if validity.is_run_folder(folder) else sorted(filter(validity.is_run_folder, folder.glob("*")))
+    except OSError as error:
+        raise ArtifactError(f"cannot read {error.filename}: {error.strerror}", "check its permissions") from error
     if not found:
-        raise ArtifactError(f"{folder} holds no run with a request that succeeded", "compare other results")
+        raise ArtifactError(f"{folder} holds no results of kvbench", NOT_OURS)
     return found
 
 
-def _has_success(entry: Run) -> bool:
-    return any(operation["completed"] for operation in entry["operations"].values())
+def read_run(folder: Path, name: str, stretches: int = 1) -> tuple[StoredRun, Artifact | None]:
+    """One run and, unless it is unreadable, its artifact. ``name``: the "artifact" of its entries.
+
+    Raises NewerSchemaError.
+    """
+    if not (folder / schema.MANIFEST).exists():
+        return StoredRun(folder, {}, (), f"it has no {schema.MANIFEST}: it never started, or the file was lost"), None
+    try:
+        artifact = read(folder, by_second=False, stretches=stretches)
+        entries = of_artifact(artifact, name)["runs"]
+    except NewerSchemaError:
+        raise
+    except ArtifactError as error:
+        return StoredRun(folder, {}, (), error.what), None
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return StoredRun(folder, {}, (), f"{schema.EVENTS} or {schema.MANIFEST} is not as kvbench writes it"), None
+    invalid = validity.why_damaged(artifact, entries) or validity.why_invalid(artifact.manifest, entries)
+    phases = tuple({**entry, "invalid": invalid} if invalid else entry for entry in entries)
+    return StoredRun(folder, artifact.manifest, phases, invalid, validity.is_partial(artifact)), artifact
+
+
+def read_folders(folders: Sequence[Path]) -> list[StoredRun]:
+    """The runs of several folders; one that is given twice is read once. Raises ArtifactError."""
+    paths = {path.resolve(): path for folder in folders for path in run_folders(folder)}
+    return [read_run(path, path.name)[0] for path in paths.values()]
+
+
+def invalid_notes(runs: Sequence[StoredRun]) -> list[str]:
+    """The runs that do not count, in one sentence per reason."""
+    results = result_names([run.result for run in runs])
+    by_reason: dict[str, list[str]] = {}
+    for run in runs:
+        if run.invalid:
+            name = f"{results[run.result]}/{run.folder.name}" if len(results) > 1 else run.folder.resolve().name
+            by_reason.setdefault(run.invalid, []).append(name)
+    return [
+        printable(f"{', '.join(names)} {'does' if len(names) == 1 else 'do'} not count: {reason}")
+        for reason, names in by_reason.items()
+    ]
+
+
+def check_success(runs: Sequence[StoredRun]) -> None:
+    """Refuse runs of which none has a figure to show. Raises ArtifactError."""
+    if not any(validity.has_success(run.phases) for run in runs):
+        raise ArtifactError(
+            f"{runs[0].folder.parent} holds no run with a request that succeeded: {'; '.join(invalid_notes(runs))}",
+            "restore the files, or run again",
+        )
 
 
 def check_alike(runs: Sequence[StoredRun]) -> None:
     """Refuse runs of unlike machines or workloads. Raises ArtifactError, which names the difference."""
+    runs = [run for run in runs if run.phases]
     for run in runs[1:]:
         found = differences(runs[0].manifest, run.manifest)
         if found:
@@ -79,37 +122,29 @@ def check_alike(runs: Sequence[StoredRun]) -> None:
             )
 
 
-def comparison_of(folders: Sequence[Path]) -> Comparison:
-    """All targets of some folders, each a side; the first target of the first folder is what ratios refer to.
-
-    Raises ArtifactError for folders without results, damaged ones, and unlike machines or workloads.
-    """
-    return of_runs([run for folder in folders for run in read_runs(folder)])
-
-
 def of_runs(given: Sequence[StoredRun]) -> Comparison:
-    """The same of runs that were read already; one that is given twice counts once."""
-    runs = list({run.folder.resolve(): run for run in given}.values())
-    check_alike(runs)
-    results = list(dict.fromkeys(run.result for run in runs))
-    sides: dict[tuple[Path, str], list[StoredRun]] = {}
-    for run in sorted(runs, key=lambda run: (results.index(run.result), *_order(run))):
-        sides.setdefault((run.result, run.target), []).append(run)
-    return Comparison(
-        tuple(
-            side_of(own, f"{result}/{target}", _called(own[0], len(results) > 1), results.index(result))
-            for (result, target), own in sides.items()
-        )
-    )
+    """Each target of each result as a side; ratios refer to the first target of the first result."""
+    runs = [run for run in given if run.phases]
+    names = result_names([run.result for run in runs])
+    sides = []
+    for number, (result, result_name) in enumerate(names.items()):
+        prefix = f"{printable(result_name)}: " if len(names) > 1 else ""
+        for own in by_target([run for run in runs if run.result == result]):
+            name = prefix + name_of(own[0].phases[0]["target"])
+            sides.append(side_of(own, f"{result}/{own[0].target}", name, number))
+    return Comparison(with_distinct_names(sides))
+
+
+def by_target(runs: Sequence[StoredRun]) -> list[list[StoredRun]]:
+    """The runs of one result that have figures, grouped by target in the order of the command line."""
+    found: dict[str, list[StoredRun]] = {}
+    for run in sorted((run for run in runs if run.phases), key=_order):
+        found.setdefault(run.target, []).append(run)
+    return list(found.values())
 
 
 def _order(run: StoredRun) -> tuple[int, int]:
     return int(run.phases[0]["target"].get("position", 0)), int(run.phases[0]["repeat"])
-
-
-def _called(run: StoredRun, several: bool) -> str:
-    name = name_of(run.phases[0]["target"])
-    return f"{run.folder.parent.name}: {name}" if several else name
 
 
 def side_of(runs: Sequence[StoredRun], key: str, name: str, result: int = 0) -> Side:

@@ -58,6 +58,13 @@ def percent_of_few(share: float) -> str:
     return f"{significant(100 * share, 2)} %"
 
 
+def change(share: float, decimals: int = 0) -> str:
+    """A signed relative change in per cent, with one decimal below 10 % and ``decimals`` from there on."""
+    size = f"{100 * abs(share):,.{1 if abs(share) < 0.0995 else decimals}f}"
+    sign = "" if size == "0.0" else "+" if share > 0 else "\N{MINUS SIGN}"
+    return f"{sign}{size} %"
+
+
 def percentile_ms(distribution: Mapping[str, Any], name: str) -> str:
     """A percentile of a summary in ms; with "?" when too few values lie beyond it, or a dash when there are none."""
     if not distribution["count"]:

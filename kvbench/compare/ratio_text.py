@@ -1,5 +1,7 @@
 """Ratios in words: the same ones in the terminal, in a page and in a gate's verdict."""
 
+from collections.abc import Iterable
+
 from kvbench.compare import numbers
 from kvbench.compare.comparison import Compared, Comparison, Side
 from kvbench.compare.curve import knee_of
@@ -33,6 +35,17 @@ def how_sure(ratio: Ratio) -> str:
     if ratio.interval is None:
         return f"{pairs}: too few to say how sure that is"
     return f"{pairs}, {100 * ratio.interval.level:.0f} % intervals"
+
+
+def how_sure_of_all(ratios: Iterable[Ratio | None]) -> str:
+    """The same for several ratios, of which some may be within one result and others between results."""
+    known = [ratio for ratio in ratios if ratio is not None]
+    if not known:
+        return "how they compare is not known"
+    paired = [ratio for ratio in known if ratio.pairs]
+    if not paired or len(paired) == len(known):
+        return how_sure(known[0])
+    return f"within one result {how_sure(paired[0])}; ratios between results are not paired and have no interval"
 
 
 def cell(found: Compared) -> str:

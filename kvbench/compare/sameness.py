@@ -21,10 +21,11 @@ Manifest = Mapping[str, Any]
 
 def differences(first: Manifest, second: Manifest) -> list[str]:
     """What keeps two runs from being compared, each difference with both values; empty when nothing does."""
-    return [*_of_workloads(first, second), *_of_machines(first, second)]
+    return [*workload_differences(first, second), *machine_differences(first, second)]
 
 
-def _of_machines(first: Manifest, second: Manifest) -> list[str]:
+def machine_differences(first: Manifest, second: Manifest) -> list[str]:
+    """How the machines of two runs differ."""
     left, right = first.get("machine") or {}, second.get("machine") or {}
     found = [
         f"{called}: {left[key]} and {right[key]}"
@@ -40,7 +41,8 @@ def _of_machines(first: Manifest, second: Manifest) -> list[str]:
     return found
 
 
-def _of_workloads(first: Manifest, second: Manifest) -> list[str]:
+def workload_differences(first: Manifest, second: Manifest) -> list[str]:
+    """How the workloads of two runs differ."""
     names = [_name(each.get("workload")) for each in (first, second)]
     if names[0] != names[1]:
         return [f"workload: {names[0]} and {names[1]}"]

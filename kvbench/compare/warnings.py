@@ -47,7 +47,7 @@ def warnings_of(comparison: Comparison) -> list[SharedWarning]:
     found: dict[str, SharedWarning] = {}
     for side in comparison.sides:
         for run in side.runs:
-            for text in run["warnings"]:
+            for text in run.get("warnings", ()):
                 same = found.setdefault(masked(text), SharedWarning())
                 same.texts.append(text)
                 same.runs.append((side, run))
@@ -76,3 +76,8 @@ def where(warning: SharedWarning, comparison: Comparison, names: Sequence[str] =
             repeat = f", run {number}" if len({run["repeat"] for run in side.runs}) > 1 else ""
             parts.append(f"{name}, {having[0]['phase']}{repeat}")
     return "; ".join(parts)
+
+
+def warning_lines(comparison: Comparison) -> list[str]:
+    """Every warning once, after the runs it applies to."""
+    return [f"{where(warning, comparison)}: {warning.text}" for warning in warnings_of(comparison)]

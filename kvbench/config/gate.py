@@ -16,8 +16,8 @@ from kvbench.config.workload_keys import GATE, TOP
 class GateKeys:
     """The keys that are there, checked."""
 
-    workload: str
-    """Name or path of the workload that they are for."""
+    workload: str | None
+    """Name or path of the workload that they are for; None if the file neither is nor names one."""
     values: dict[str, Any]
     places: dict[str, str]
     """Of each key: file, line and name, for errors."""
@@ -41,8 +41,9 @@ def load_gate(name: str, settings: Sequence[str] = ()) -> GateKeys:
         "whole_runs": table.flag,
     }
     values: dict[str, Any] = {key: readers.get(key, table.text)(key) for key in table.values}
-    workload = values.pop("workload", name)
-    if workload != name and ("/" in workload or workload.endswith(".toml")):
+    is_workload = any(key != "gate" and not isinstance(value, str) for key, value in document.values.items())
+    workload = values.pop("workload", name if is_workload else None)
+    if workload not in (None, name) and ("/" in workload or workload.endswith(".toml")):
         workload = str(path.parent / Path(workload).expanduser())
     places = {key: f"{document.where(('gate', key))}: gate.{key}" for key in values}
     return GateKeys(workload, values, places)

@@ -3,7 +3,8 @@
 from statistics import median
 from typing import Any
 
-from kvbench.export.runs import Figure, Results, figures_of, words
+from kvbench.compare.history import Result
+from kvbench.export.runs import Figure, figures_of, join_name
 
 SMALLER, BIGGER = "smaller-is-better.json", "bigger-is-better.json"
 UNITS = {
@@ -13,23 +14,27 @@ UNITS = {
 """End of a figure's name -> what it is divided by, and its unit then."""
 
 
-def action_files(results: Results) -> dict[str, list[dict[str, Any]]]:
+def action_files(result: Result) -> dict[str, list[dict[str, Any]]]:
     """Medians over the runs. A file without an entry would be an error to the action, so there is none."""
     found: dict[str, list[dict[str, Any]]] = {SMALLER: [], BIGGER: []}
-    for each in figures_of(results):
-        found[BIGGER if each.metric.higher_is_better else SMALLER].append(_entry(results.workload, each))
+    for each in figures_of(result):
+        found[BIGGER if each.metric.higher_is_better else SMALLER].append(_entry(result, each))
     return {name: entries for name, entries in found.items() if entries}
 
 
-def _entry(workload: str, each: Figure) -> dict[str, Any]:
+def _entry(result: Result, each: Figure) -> dict[str, Any]:
     scale, unit = UNITS[each.name.rpartition("_")[2]]
     values = [value / scale for value in each.values]
+    name = join_name([result.workload, each.phase, each.operation, each.metric.name])
     entry: dict[str, Any] = {
-        "name": f"{words([workload, each.phase, each.operation, each.metric.name])} ({each.target})",
+        "name": f"{name} ({each.target.side.name})",
         "value": float(f"{median(values):.6g}"),
         "unit": unit,
         "extra": f"median of {len(values)} runs" if len(values) > 1 else "one run",
     }
+    if each.target.commit:
+        entry["extra"] += f"\nserver commit: {each.target.commit}"
+    entry["extra"] += f"\nkvbench: {result.manifest.get('kvbench', '')} {result.manifest.get('commit', '')}".rstrip()
     if len(values) > 1:
         entry["range"] = f"{min(values):.4g} to {max(values):.4g}"
     return entry

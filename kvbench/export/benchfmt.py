@@ -1,39 +1,57 @@
 """Go's benchmark format, which benchstat compares."""
 
-from kvbench.compare.comparison import name_of
-from kvbench.export.runs import ALL, Results, known, plain
+from collections.abc import Iterator, Sequence
+
+from kvbench.compare.history import Result
+from kvbench.compare.identity import distinct
+from kvbench.export.runs import ALL, known, plain
 
 UNIT_OF = {"memory_bytes": "B"}
 UNITS = {name: f"{metric.name}-{UNIT_OF.get(name, 'ns')}" for name, metric in ALL.items()}
 UNITS["throughput_ops_s"] = "ops/s"
 
 
-def benchfmt_of(results: Results) -> str:
+def benchfmt_of(history: Sequence[Result]) -> str:
     """A line per run, phase and operation. benchstat wants six runs or more to say how sure a difference is."""
-    manifest = results.runs[0].manifest
+    lines = []
+    for result in history:
+        lines += _configuration(result, in_history=len(history) > 1)
+        if result is history[0]:
+            for name, metric in ALL.items():
+                lines.append(f"Unit {UNITS[name]} better={'higher' if metric.higher_is_better else 'lower'}")
+        lines += _benchmarks(result)
+    return "\n".join(lines) + "\n"
+
+
+def _configuration(result: Result, in_history: bool) -> list[str]:
+    """All targets share one "commit" line: benchstat does not compare lines whose configuration differs."""
+    manifest = result.manifest
     about = {
-        "workload": results.workload,
+        "workload": result.workload,
         "kvbench": manifest.get("kvbench", ""),
-        "commit": manifest.get("commit", ""),
+        "kvbench-commit": manifest.get("commit", ""),
+        "commit": " ".join(dict.fromkeys(target.commit for target in result.targets)),
         "cpu": (manifest.get("machine") or {}).get("cpu_model", ""),
+        "result": result.name if in_history else "",
     }
-    lines = [f"{key}: {plain(value)}" for key, value in about.items() if plain(value)]
-    for name, metric in ALL.items():
-        lines.append(f"Unit {UNITS[name]} better={'higher' if metric.higher_is_better else 'lower'}")
-    for run in results.runs:
-        for entry in run.phases:
+    # An empty value clears that of the result before.
+    return [f"{key}: {plain(value)}".rstrip() for key, value in about.items() if plain(value) or in_history]
+
+
+def _benchmarks(result: Result) -> Iterator[str]:
+    names = distinct((_word(target.side.name) for target in result.targets), "#")
+    for target, target_name in zip(result.targets, names, strict=True):
+        for entry in target.side.runs:
             for place, operation in enumerate(entry["operations"]):
-                found = [
+                values = [
                     f"{value:.10g} {UNITS[name]}"
                     for name, metric in ALL.items()
                     if metric.of_operation or place == 0
                     for value in known([entry], operation, metric)
                 ]
-                if found:
-                    parts = {"target": name_of(entry["target"]), "phase": entry["phase"], "operation": operation}
-                    called = "/".join(f"{key}={_word(str(value))}" for key, value in parts.items())
-                    lines.append(f"Benchmark{_title(results.workload)}/{called} 1 {' '.join(found)}")
-    return "\n".join(lines) + "\n"
+                if values:
+                    parts = f"target={target_name}/phase={_word(entry['phase'])}/operation={_word(operation)}"
+                    yield f"Benchmark{_title(result.workload)}/{parts} 1 {' '.join(values)}"
 
 
 def _word(text: str) -> str:

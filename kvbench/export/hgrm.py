@@ -1,8 +1,11 @@
 """HdrHistogram's percentile files (.hgrm), which its plotter and many others draw."""
 
+
 import numpy as np
 
-from kvbench.export.runs import Results
+from kvbench.artifact.reader import read
+from kvbench.compare.history import Result
+from kvbench.export.runs import file_name
 from kvbench.ops.results import RESPONSE
 from kvbench.stats import buckets, histograms
 
@@ -12,23 +15,19 @@ side by side row by row."""
 MS = 1e6
 
 
-def hgrm_files(results: Results) -> dict[str, str]:
+def hgrm_files(result: Result) -> dict[str, str]:
     """A file for each operation of each measured phase of each run; response times in ms."""
     found = {}
-    for run in results.runs:
+    for run in result.runs:
+        artifact = read(run.folder, by_second=False)
         for entry in run.phases:
-            result = results.artifacts[str(entry["artifact"])].phases[str(entry["phase"])]
-            for place, operation in enumerate(result.operations):
-                numbers, counts = histograms.of(result.histograms, RESPONSE, place)
+            phase = artifact.phases[str(entry["phase"])]
+            for place, operation in enumerate(phase.operations):
+                numbers, counts = histograms.of(phase.histograms, RESPONSE, place)
                 if len(counts):
-                    name = "-".join(_safe(part) for part in (str(entry["artifact"]), str(entry["phase"]), operation))
+                    name = "-".join(map(file_name, (str(entry["artifact"]), phase.phase, operation)))
                     found[f"{name}.hgrm"] = _text(numbers, counts)
     return found
-
-
-def _safe(part: str) -> str:
-    """As part of a file's name."""
-    return "".join(each if each.isalnum() or each in "._" else "-" for each in part).strip("-.") or "run"
 
 
 def _text(numbers: np.ndarray, counts: np.ndarray) -> str:

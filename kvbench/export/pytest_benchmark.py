@@ -6,17 +6,19 @@ from typing import Any
 
 import numpy as np
 
-from kvbench.export.runs import Figure, Results, figures_of, words
+from kvbench.compare.history import Result
+from kvbench.export.runs import Figure, figures_of, join_name
 
 VERSION = "5.0.0"
 """Of pytest-benchmark, whose files look like this."""
 
 
-def pytest_benchmark_of(results: Results) -> dict[str, Any]:
+def pytest_benchmark_of(result: Result) -> dict[str, Any]:
     """A benchmark for the time per request (its "ops" are the throughput) and one for each percentile."""
-    manifest = results.runs[0].manifest
+    manifest = result.manifest
     machine = manifest.get("machine") or {}
-    commit = str(manifest.get("commit") or "unversioned")
+    # The format has room for one commit: the last target's, which is a gate's candidate.
+    commit, _, changes = (result.targets[-1].commit or "unversioned").partition("+")
     started = str(manifest.get("started", ""))
     return {
         "machine_info": {
@@ -28,9 +30,10 @@ def pytest_benchmark_of(results: Results) -> dict[str, Any]:
             "cpu": {"brand_raw": machine.get("cpu_model", ""), "count": machine.get("cpus", 0)},
         },
         "commit_info": {
-            "id": commit, "time": started, "author_time": started, "dirty": False, "project": "kvbench", "branch": "",
+            "id": commit, "time": started, "author_time": started, "dirty": bool(changes), "project": "kvbench",
+            "branch": "", "kvbench_commit": manifest.get("commit", ""),
         },
-        "benchmarks": [_benchmark(results.workload, each) for each in figures_of(results) if _is_time(each)],
+        "benchmarks": [_benchmark(result.workload, each) for each in figures_of(result) if _is_time(each)],
         "datetime": started,
         "version": VERSION,
     }  # fmt: skip
@@ -43,14 +46,14 @@ def _is_time(each: Figure) -> bool:
 def _benchmark(workload: str, each: Figure) -> dict[str, Any]:
     is_rate = each.name.endswith("_ops_s")
     seconds = [1 / value if is_rate else value / 1e9 for value in each.values]
-    what = words([each.phase, each.operation, "time per request" if is_rate else each.metric.name])
+    what = join_name([each.phase, each.operation, "time per request" if is_rate else each.metric.name])
     return {
         "group": what,
-        "name": f"{what}[{each.target}]",
-        "fullname": f"{workload}::{what}[{each.target}]",
-        "params": {"target": each.target},
-        "param": each.target,
-        "extra_info": {"figure": each.name, "values": list(each.values)},
+        "name": f"{what}[{each.target.side.name}]",
+        "fullname": f"{workload}::{what}[{each.target.side.name}]",
+        "params": {"target": each.target.side.name},
+        "param": each.target.side.name,
+        "extra_info": {"figure": each.name, "values": list(each.values), "commit": each.target.commit},
         "options": {
             "disable_gc": False, "timer": "clock_gettime", "min_rounds": len(seconds), "max_time": 1.0,
             "min_time": 0.000005, "warmup": False,

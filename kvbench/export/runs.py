@@ -1,13 +1,13 @@
 """What is exported: the runs of a folder, and their figures as ``kvbench.compare`` knows them."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kvbench.artifact.reader import Artifact, artifact_folders, read
+from kvbench.artifact.errors import ArtifactError
 from kvbench.compare import metrics
-from kvbench.compare.comparison import Comparison, of_summary
-from kvbench.compare.folders import StoredRun, stored_run, with_success
+from kvbench.compare.folders import check_success, invalid_notes, read_folders
+from kvbench.compare.history import MeasuredTarget, Result, history_of
 from kvbench.compare.metrics import Metric, Run
 
 FIGURES: dict[str, Metric] = {
@@ -26,38 +26,26 @@ TIMES_OF_PODS: dict[str, Metric] = {"decision_ns": metrics.DECISION, "cpu_ns_per
 ALL = FIGURES | TIMES_OF_PODS
 
 
-@dataclass(frozen=True)
-class Results:
-    """All runs of a result."""
-
-    runs: tuple[StoredRun, ...]
-    artifacts: Mapping[str, Artifact]
-    """By the "artifact" of their entries."""
-
-    @property
-    def comparison(self) -> Comparison:
-        """The targets with their runs."""
-        return of_summary({"runs": [entry for run in self.runs for entry in run.phases]})
-
-    @property
-    def workload(self) -> str:
-        """Its name."""
-        return next(iter(self.artifacts.values())).context.workload
-
-
-def open_results(folder: Path) -> Results:
-    """The runs of a folder in which a request succeeded. Raises ArtifactError when there is none."""
-    artifacts = {path.name: read(path, by_second=False) for path in artifact_folders(folder)}
-    runs = with_success(folder, [stored_run(artifact, name) for name, artifact in artifacts.items()])
-    runs.sort(key=lambda run: (int(run.phases[0]["repeat"]), int(run.phases[0]["target"].get("position", 0))))
-    return Results(tuple(runs), artifacts)
+def open_history(folders: Sequence[Path], warn: Callable[[str], object]) -> list[Result]:
+    """The runs that count, as results in order of time; ``warn`` is told of the others. Raises ArtifactError."""
+    runs = read_folders(folders)
+    check_success(runs)
+    for note in invalid_notes(runs):
+        warn(f"left out: {note}")
+    for run in runs:
+        if run.is_partial and not run.invalid:
+            warn(f"{plain(run.folder)} was interrupted: its figures cover only part of the workload")
+    history = history_of(runs, valid_only=True)
+    if not history:
+        raise ArtifactError("no run counts, so there is nothing to export", "kvbench compare shows their figures")
+    return history
 
 
 @dataclass(frozen=True)
 class Figure:
     """One figure of one target over its runs."""
 
-    target: str
+    target: MeasuredTarget
     phase: str
     operation: str
     """Empty for figures of the whole run."""
@@ -71,17 +59,17 @@ class Figure:
         return ALL[self.name]
 
 
-def figures_of(results: Results) -> Iterator[Figure]:
+def figures_of(result: Result) -> Iterator[Figure]:
     """Every figure of every target; those of whole runs once, with the first operation."""
-    comparison = results.comparison
-    for side in comparison.sides:
+    comparison = result.comparison
+    for target in result.targets:
         for phase in comparison.phases:
-            runs = list(side.of_phase(phase).values())
+            runs = list(target.side.of_phase(phase).values())
             for place, operation in enumerate(comparison.operations(phase)):
                 for name, metric in ALL.items():
                     values = tuple(known(runs, operation, metric)) if metric.of_operation or place == 0 else ()
                     if values:
-                        yield Figure(side.name, phase, operation if metric.of_operation else "", name, values)
+                        yield Figure(target, phase, operation if metric.of_operation else "", name, values)
 
 
 def known(runs: Iterable[Run], operation: str, metric: Metric) -> Iterator[float]:
@@ -99,6 +87,11 @@ def plain(text: object) -> str:
     return " ".join("".join(each if each.isprintable() else " " for each in str(text)).split())
 
 
-def words(parts: Sequence[str]) -> str:
+def join_name(parts: Sequence[str]) -> str:
     """A name made of those parts that there are."""
     return " ".join(part for part in parts if part)
+
+
+def file_name(text: str) -> str:
+    """A text as part of a file's name."""
+    return "".join(each if each.isalnum() or each in "._" else "-" for each in text).strip("-.")[:70] or "run"

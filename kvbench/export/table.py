@@ -5,7 +5,7 @@ import io
 from collections.abc import Sequence
 from typing import Any
 
-from kvbench.compare.folders import StoredRun
+from kvbench.compare.history import Result
 from kvbench.compare.metrics import SCHEDULING, Run
 from kvbench.export.runs import FIGURES, TIMES_OF_PODS, known, plain
 
@@ -19,24 +19,27 @@ FORMULA = ("=", "+", "-", "@")
 """What a cell must not begin with: Excel, LibreOffice and Google's tables would compute it."""
 
 
-def csv_of(runs: Sequence[StoredRun]) -> str:
+def csv_of(history: Sequence[Result]) -> str:
     """A table of all runs. Columns of operations have their names before them: put_throughput_ops_s."""
+    runs = [run for result in history for run in result.runs]
+    origins = {run.folder: (result, each) for result in history for each in result.targets for run in each.runs}
     operations = list(dict.fromkeys(name for run in runs for entry in run.phases for name in entry["operations"]))
     has_pods = any("scheduling" in entry for run in runs for entry in run.phases)
     of_pods = {OF_PODS.get(metric.name, metric.name): metric for metric in SCHEDULING} if has_pods else {}
     columns = [
         "time", "commit", "workload", "target", *TARGET, "repeat", "phase", "duration_s", "limit", "warnings",
         *(f"{operation}_{name}" for operation in operations for name in ("errors", *_figures(True))),
-        *_figures(False), *of_pods, "artifact",
+        *_figures(False), *of_pods, "artifact", "kvbench_commit", "result", "series",
     ]  # fmt: skip
     buffer = io.StringIO()
     writer = csv.writer(buffer, lineterminator="\n")
     writer.writerow([cell(column) for column in columns])
     for run in runs:
+        result, measured = origins[run.folder]
         for entry in run.phases:
             target = entry["target"]
             row: list[Any] = [
-                run.manifest.get("started"), run.manifest.get("commit"), run.manifest.get("workload"),
+                run.manifest.get("started"), measured.commit, run.manifest.get("workload"),
                 target_of(entry), *(target.get(name) for name in TARGET),
                 entry["repeat"], entry["phase"], entry["duration_s"], entry["verdict"], len(entry["warnings"]),
             ]  # fmt: skip
@@ -46,7 +49,8 @@ def csv_of(runs: Sequence[StoredRun]) -> str:
                 row += [next(known([entry], operation, FIGURES[name]), None) for name in _figures(True)]
             row += [next(known([entry], "", FIGURES[name]), None) for name in _figures(False)]
             row += [next(known([entry], "", metric), None) for metric in of_pods.values()]
-            writer.writerow([cell(value) for value in (*row, entry["artifact"])])
+            row += [run.folder.name, run.manifest.get("commit"), result.name, measured.series]
+            writer.writerow(map(cell, row))
     return buffer.getvalue()
 
 

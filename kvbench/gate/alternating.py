@@ -138,6 +138,7 @@ def joined(phase: str, start_ns: int, turns: list[PhaseResult]) -> PhaseResult:
     return replace(
         total,
         duration_ns=sum(turn.duration_ns for turn in turns),
+        load_ns=sum(turn.load_ns for turn in turns),
         threads=[_sum_of_threads(uses) for uses in zip(*(turn.threads for turn in turns), strict=True)],
         in_flight_cap=max(turn.in_flight_cap for turn in turns),
         in_flight_max=max(turn.in_flight_max for turn in turns),

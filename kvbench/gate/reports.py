@@ -5,9 +5,11 @@ from typing import Any
 from xml.etree import ElementTree
 
 from kvbench.compare.comparison import printable
+from kvbench.compare.identity import short_commit
 from kvbench.compare.numbers import MISSING
 from kvbench.gate import verdict_text
 from kvbench.gate.result import GateResult
+from kvbench.gate.thresholds import NO_MORE_ERRORS
 from kvbench.gate.verdict import Finding, Verdict
 
 SCHEMA = 1
@@ -27,6 +29,9 @@ def lines(result: GateResult) -> list[str]:
     took = "" if result.elapsed_s is None else f" in {verdict_text.time_of(result.elapsed_s)}"
     found = [headline(result), *(f"  {verdict_text.sentence(finding)}" for finding in result.findings)]
     found.append(f"  {result.pairs} pair{'' if result.pairs == 1 else 's'} ({result.method}){took}")
+    if result.baseline_commit or result.candidate_commit:
+        commits = (short_commit(each) or "unknown" for each in (result.baseline_commit, result.candidate_commit))
+        found.append(f"  commits: {' → '.join(commits)}")
     if result.disturbed:
         pairs = ", ".join(map(str, result.disturbed))
         found.append(f"  beside the two sides of pair {pairs} other work took unlike shares of the machine")
@@ -43,6 +48,8 @@ def as_document(result: GateResult) -> dict[str, Any]:
         "verdict": str(result.verdict),
         "baseline": result.baseline,
         "candidate": result.candidate,
+        "baseline_commit": result.baseline_commit,
+        "candidate_commit": result.candidate_commit,
         "workload": result.workload,
         "phase": result.phase,
         "method": result.method,
@@ -64,6 +71,11 @@ def _finding(finding: Finding) -> dict[str, Any]:
         "verdict": str(finding.verdict),
         "pairs": finding.pairs,
         "why": finding.why,
+        "implicit": finding.threshold is NO_MORE_ERRORS,
+        "baseline_value": finding.baseline_value,
+        "candidate_value": finding.candidate_value,
+        "change": finding.change,
+        "text": _texts(finding),
     }
     if finding.threshold.is_absolute:
         return {**found, "candidate_most": finding.candidate_most, "baseline_most": finding.baseline_most}
@@ -73,6 +85,17 @@ def _finding(finding: Finding) -> dict[str, Any]:
         "loss_least": finding.loss_least,
         "loss_most": finding.loss_most,
         "scatter": finding.scatter,
+        "paired_change": None if finding.loss is None else finding.threshold.change_of(finding.loss),
+        "allowed_change": finding.threshold.change_of(finding.threshold.limit),
+    }
+
+
+def _texts(finding: Finding) -> dict[str, str]:
+    """A finding's cells in a table."""
+    return {
+        "measured": verdict_text.measured(finding),
+        "paired": verdict_text.paired(finding) or MISSING,
+        "allowed": verdict_text.allowed(finding.threshold),
     }
 
 
@@ -80,21 +103,15 @@ def markdown(result: GateResult) -> str:
     """A summary for a pull request or a job's page. Names stay text, whatever is in them."""
     rows = []
     for finding in result.findings:
-        ruled_out = MISSING if finding.loss_most is None else verdict_text.percent(max(0.0, finding.loss_most))
-        cells = (
-            f"{MARKS[finding.verdict]} {finding.verdict}",
-            finding.threshold.text,
-            verdict_text.loss(finding),
-            ruled_out,
-        )
+        cells = (f"{MARKS[finding.verdict]} {finding.verdict}", finding.threshold.text, *_texts(finding).values())
         rows.append(f"| {' | '.join(map(markdown_text, cells))} |")
     notes = [markdown_text(line.strip()) for line in lines(result)[1 + len(result.findings) :]]
     return "\n".join(
         [
             f"### {MARKS[result.verdict]} {markdown_text(headline(result))}",
             "",
-            "| verdict | fails at | candidate is | ruled out beyond |",
-            "|---|---|---|---|",
+            "| verdict | limit | baseline → candidate | pair by pair | allowed |",
+            "|---|---|---|---|---|",
             *rows,
             "",
             *(f"{note}  " for note in notes),
@@ -130,17 +147,19 @@ def junit(result: GateResult) -> str:
         )
         if finding.verdict != Verdict.PASSED:
             kind = "failure" if finding.verdict == Verdict.REGRESSED else "skipped"
-            said = ElementTree.SubElement(case, kind, {"message": _legal(verdict_text.sentence(finding))})
+            outcome = ElementTree.SubElement(case, kind, {"message": _legal(verdict_text.sentence(finding))})
             # GitLab shows the text and not the message.
-            said.text = _legal("\n".join(lines(result)))
+            outcome.text = _legal("\n".join(lines(result)))
+        else:
+            ElementTree.SubElement(case, "system-out").text = _legal("\n".join(lines(result)))
     ElementTree.indent(suites)
     return ElementTree.tostring(suites, encoding="unicode", xml_declaration=True) + "\n"
 
 
 def markdown_of_error(what: str, details: str) -> str:
     """The same for a gate without a verdict: what went wrong, and a server's or compiler's last words."""
-    words_of_it = "\n".join(f"    {printable(line)}" for line in details.splitlines())
-    return f"### 🛑 no verdict: {markdown_text(what)}\n\n{words_of_it}\n\n"
+    indented = "\n".join(f"    {printable(line)}" for line in details.splitlines())
+    return f"### 🛑 no verdict: {markdown_text(what)}\n\n{indented}\n\n"
 
 
 def junit_of_error(what: str, details: str) -> str:

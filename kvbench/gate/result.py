@@ -1,7 +1,11 @@
 """A gate's verdict with all that it stands on."""
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
+from kvbench.compare.comparison import Comparison, Side, hold_same_keys
+from kvbench.compare.metrics import MEMORY
+from kvbench.compare.warnings import warning_lines
 from kvbench.gate.verdict import Finding, Verdict
 
 ALTERNATING = "alternating load"
@@ -30,3 +34,15 @@ class GateResult:
     elapsed_s: float | None = None
     """None: of stored runs."""
     warnings: tuple[str, ...] = ()
+    baseline_commit: str = ""
+    candidate_commit: str = ""
+    """Of the servers measured; empty if unknown."""
+
+
+def warnings_of(baseline: Side, candidate: Side, phase: str, findings: Sequence[Finding]) -> tuple[str, ...]:
+    """What the runs of both sides warn of."""
+    found = warning_lines(Comparison((replace(baseline, name="baseline"), replace(candidate, name="candidate"))))
+    runs = [*baseline.of_phase(phase).values(), *candidate.of_phase(phase).values()]
+    if any(finding.threshold.metric is MEMORY for finding in findings) and not hold_same_keys(runs):
+        found.append("the runs wrote different numbers of keys, which affects their memory: end the phase by count")
+    return tuple(found)

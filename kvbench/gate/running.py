@@ -8,9 +8,11 @@ from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.summary import write_result
 from kvbench.compare.comparison import Side, name_of
 from kvbench.compare.folders import StoredRun, read_runs, side_of
+from kvbench.compare.identity import server_commit
 from kvbench.gate import verdict, verdict_text
 from kvbench.gate.pairs import PairMaker, Quiet
-from kvbench.gate.result import ALTERNATING, WHOLE_RUNS, GateResult
+from kvbench.gate.result import ALTERNATING, WHOLE_RUNS, GateResult, warnings_of
+from kvbench.gate.stored import check_valid
 from kvbench.gate.thresholds import Threshold
 from kvbench.gate.verdict import LOOKS, Finding, Verdict
 from kvbench.run.checks import check_all
@@ -101,9 +103,10 @@ class _Gate:
         self.pairs += 1
         for own, target in zip(self.runs, self.request.run.targets, strict=True):
             own.extend(read_runs(self.request.run.out / f"r{self.pairs:02d}-{target.label}"))
+            check_valid(own)
         baseline, candidate = self._sides()
         self.findings = verdict.replay(self.request.thresholds, baseline, candidate, self.phase, in_looks=True)
-        shown = "; ".join(f"{finding.threshold.metric.name} {verdict_text.loss(finding)}" for finding in self.findings)
+        shown = "; ".join(f"{each.threshold.metric.name} {verdict_text.measured(each)}" for each in self.findings)
         self.display.say(f"pair {self.pairs}, {verdict_text.time_of(self.elapsed_s)}: {shown}")
         if self.pairs == LOOKS[0] and verdict.overall(self.findings) == Verdict.INCONCLUSIVE:
             for line in verdict_text.outlook(self.findings, self.elapsed_s / self.pairs):
@@ -132,4 +135,7 @@ class _Gate:
             ended_by=ended_by,
             remedy=verdict_text.remedy(self.findings, method) if ended_by else "",
             elapsed_s=self.elapsed_s,
+            warnings=warnings_of(baseline, candidate, self.phase, self.findings),
+            baseline_commit=server_commit(self.runs[0][0].manifest),
+            candidate_commit=server_commit(self.runs[1][0].manifest),
         )

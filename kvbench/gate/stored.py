@@ -6,13 +6,14 @@ from glob import glob
 from pathlib import Path
 
 from kvbench.artifact.errors import ArtifactError
-from kvbench.artifact.reader import artifact_folders
 from kvbench.compare.comparison import name_of
-from kvbench.compare.folders import StoredRun, check_alike, read_runs, side_of
+from kvbench.compare.folders import StoredRun, by_target, check_alike, invalid_notes, read_folders, side_of
+from kvbench.compare.identity import server_commit
 from kvbench.gate import verdict, verdict_text
-from kvbench.gate.result import STORED, GateResult
+from kvbench.gate.result import STORED, GateResult, warnings_of
 from kvbench.gate.thresholds import Threshold
 from kvbench.gate.verdict import Verdict
+from kvbench.run.request import ExitCode, RunFailure
 from kvbench.targets.spec import KINDS
 
 NAME_ONE = "name one target's runs with a pattern in quotes, such as 'results/put/.../r*-etcd'"
@@ -29,11 +30,18 @@ def is_stored(text: str) -> bool:
 
 
 def judge_stored(baseline: str, candidate: str, thresholds: Sequence[Threshold]) -> GateResult:
-    """The verdict on stored runs. Raises ArtifactError for what cannot be read or compared."""
+    """The verdict on stored runs. Raises ArtifactError if they cannot be compared, RunFailure if one does not count."""
+    given = {text: _runs_of(text) for text in dict.fromkeys((baseline, candidate))}
+    partial = [run.folder.name for runs in given.values() for run in runs if run.is_partial]
+    whole = {text: [run for run in runs if not run.is_partial] for text, runs in given.items()}
+    check_valid([run for runs in whole.values() for run in runs])
+    for text, runs in whole.items():
+        if not runs:
+            raise RunFailure(ExitCode.INVALID_RUN, f"every run in {text} was interrupted", "run again")
     if baseline == candidate:
-        sides = _both_of(_runs_of(baseline), baseline)
+        sides = _both_of(whole[baseline], baseline)
     else:
-        sides = _one_of(_runs_of(baseline), baseline), _one_of(_runs_of(candidate), candidate)
+        sides = _one_of(whole[baseline], baseline), _one_of(whole[candidate], candidate)
     everything = [run for own in sides for run in own]
     check_alike(everything)
     # Runs of one command were made in turn, those of two were not, and only pairs can be judged.
@@ -56,7 +64,9 @@ def judge_stored(baseline: str, candidate: str, thresholds: Sequence[Threshold])
     elif decided == Verdict.INCONCLUSIVE:
         ended_by, remedy = verdict_text.there_are(pairs), verdict_text.remedy(findings, STORED)
     workload = sides[0][0].manifest.get("workload")
-    failed = _left_out((baseline, candidate), everything)
+    left_out = [f"left out because they were interrupted: {', '.join(partial)}"] if partial else []
+    if in_pairs and len(everything) > 2 * pairs:
+        left_out.append(f"{len(everything) - 2 * pairs} of {len(everything)} runs have no partner and were not judged")
     return GateResult(
         verdict=decided,
         findings=tuple(findings),
@@ -69,8 +79,16 @@ def judge_stored(baseline: str, candidate: str, thresholds: Sequence[Threshold])
         disturbed=tuple(verdict.disturbed(first, second, phase)),
         ended_by=ended_by,
         remedy=remedy,
-        warnings=(f"left out, since not one of their requests succeeded: {', '.join(failed)}",) if failed else (),
+        warnings=(*left_out, *warnings_of(first, second, phase, findings)),
+        baseline_commit=server_commit(sides[0][0].manifest),
+        candidate_commit=server_commit(sides[1][0].manifest),
     )
+
+
+def check_valid(runs: Sequence[StoredRun]) -> None:
+    """Refuse runs that do not count: judging the rest would hide the worst results. Raises RunFailure."""
+    if notes := invalid_notes(runs):
+        raise RunFailure(ExitCode.INVALID_RUN, "; ".join(notes), "fix the cause or restore the files, then run again")
 
 
 def _folders_of(text: str) -> list[Path]:
@@ -78,19 +96,12 @@ def _folders_of(text: str) -> list[Path]:
     return [Path(text)] if Path(text).is_dir() else [Path(found) for found in sorted(glob(text))]
 
 
-def _left_out(sides: tuple[str, str], runs: Sequence[StoredRun]) -> list[str]:
-    """Names of the runs that are there and have no part in the verdict."""
-    there = {path.resolve() for side in sides for folder in _folders_of(side) for path in artifact_folders(folder)}
-    return sorted(path.name for path in there - {run.folder.resolve() for run in runs})
-
-
 def _runs_of(text: str) -> list[StoredRun]:
     """The runs in a folder, or in all folders that fit a pattern, each once."""
     folders = _folders_of(text)
     if not folders:
         raise ArtifactError(f"there is no folder {text}", "give a folder that kvbench run or kvbench gate wrote")
-    found = {run.folder.resolve(): run for folder in folders for run in read_runs(folder)}
-    return list(found.values())
+    return read_folders(folders)
 
 
 def _one_of(runs: list[StoredRun], text: str) -> list[StoredRun]:
@@ -102,8 +113,7 @@ def _one_of(runs: list[StoredRun], text: str) -> list[StoredRun]:
 
 def _both_of(runs: list[StoredRun], text: str) -> tuple[list[StoredRun], list[StoredRun]]:
     """Of a folder that is both sides: its first target is the baseline."""
-    positions = {run.target: int(run.phases[0]["target"].get("position", 0)) for run in runs}
-    if len(positions) != 2:
-        raise ArtifactError(f"{text} has runs of {len(positions)} targets, not of a baseline and a candidate", NAME_ONE)
-    first, second = sorted(positions, key=lambda target: positions[target])
-    return [run for run in runs if run.target == first], [run for run in runs if run.target == second]
+    targets = by_target(runs)
+    if len(targets) != 2:
+        raise ArtifactError(f"{text} has runs of {len(targets)} targets, not of a baseline and a candidate", NAME_ONE)
+    return targets[0], targets[1]

@@ -34,6 +34,14 @@ class Threshold:
         """Whether the candidate's own value is judged, not its ratio to the baseline's."""
         return self.metric in ABSOLUTE
 
+    def change_of(self, loss: float) -> float:
+        """The plain change of the figure that a loss stands for: a throughput loss of 0.1 is a change of -0.091."""
+        return 1.0 / (1.0 + loss) - 1.0 if self.metric.higher_is_better else loss
+
+
+NO_MORE_ERRORS = Threshold("errors", ERRORS, 0.0)
+"""Applies to every gate without an ``errors:`` limit: the candidate must not fail more requests than the baseline."""
+
 
 def parse_thresholds(texts: tuple[str, ...], place: str = "--fail") -> tuple[Threshold, ...]:
     """Parse every ``--fail``. Raises ConfigError, which names ``place``."""

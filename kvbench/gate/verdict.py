@@ -9,15 +9,16 @@ looks after 6, 8, 10, 12, 16 and 20 pairs only, with ranks that keep false alarm
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
+from itertools import count
 
 import numpy as np
 
 from kvbench.compare.comparison import Side
-from kvbench.compare.metrics import Run
+from kvbench.compare.metrics import ERRORS, Run, failures_of
 from kvbench.compare.pairs import BOUND_ERROR, Floats, bound_rank, walsh_averages
-from kvbench.gate.thresholds import Threshold
+from kvbench.gate.thresholds import NO_MORE_ERRORS, Threshold
 from kvbench.stats.verdict import POD
 
 LOOKS = (6, 8, 10, 12, 16, 20)
@@ -36,6 +37,11 @@ PAIRS_FACTOR = 3.7
 """Pairs that find a loss in 4 of 5 gates: (this x scatter / loss) squared, from simulated gates."""
 DISTURBED_SHARE = 0.1
 """Other work took this much more of the machine beside one side of a pair than beside the other."""
+FEW_FAILURES = 5
+CHANCE_DEVIATIONS = 3.0
+"""A run may exceed the failures expected from its baseline by FEW_FAILURES plus so many Poisson deviations."""
+SUSPICIOUS_RATIO = 2.0
+"""A candidate that tends to fail this many times the baseline's share does not pass, even before that is certain."""
 
 
 class Verdict(StrEnum):
@@ -65,14 +71,29 @@ class Finding:
     baseline_most: float | None = None
     why: str = ""
     """Why there is no verdict, where more pairs would not help."""
+    needs_longer_runs: bool = False
+    """Whether ``why`` is a percentile with too few values beyond it."""
+    operation: str = ""
+    baseline_value: float | None = None
+    candidate_value: float | None = None
+    """Medians over the judged pairs; for absolute limits the worst runs; for NO_MORE_ERRORS shares of all requests."""
+    pairs_least: int = 0
+    """With fewer pairs the rule cannot reach the verdict that the estimate points to."""
+
+    @property
+    def change(self) -> float | None:
+        """The relative change from ``baseline_value`` to ``candidate_value``."""
+        if not self.baseline_value or self.candidate_value is None:
+            return None
+        return self.candidate_value / self.baseline_value - 1.0
 
     @property
     def pairs_needed(self) -> int | None:
-        """About how many pairs find a loss as large as the threshold, at this scatter."""
+        """About how many pairs find a loss as large as the threshold, or the larger one seen, at this scatter."""
         if self.scatter is None or self.threshold.is_absolute:
             return None
-        needed = (PAIRS_FACTOR * self.scatter / np.log1p(self.threshold.limit)) ** 2
-        return max(LOOKS[0], int(np.ceil(needed)))
+        needed = (PAIRS_FACTOR * self.scatter / np.log1p(max(self.threshold.limit, self.loss or 0.0))) ** 2
+        return max(LOOKS[0], self.pairs_least, int(np.ceil(needed)))
 
 
 def judge(
@@ -83,13 +104,50 @@ def judge(
     ``in_looks``: the pairs were made by a gate, which looked at them before.
     """
     pairs = sorted(baseline.of_phase(phase).keys() & candidate.of_phase(phase).keys())
-    bounds = ranks(look, sum(not threshold.is_absolute for threshold in thresholds), in_looks)
-    return [
+    gated = sum(not threshold.is_absolute for threshold in thresholds)
+    bounds = ranks(look, gated, in_looks)
+    findings = [
         _limited(threshold, baseline, candidate, phase, pairs)
         if threshold.is_absolute
         else _compared(threshold, baseline, candidate, phase, pairs[:look], bounds)
         for threshold in thresholds
     ]
+    if not any(threshold.metric is ERRORS for threshold in thresholds):
+        findings += _excess_failures(baseline, candidate, pairs[:look], ranks(look, 1, in_looks)[0])
+    return [replace(finding, pairs_least=_pairs_least(finding, gated, in_looks)) for finding in findings]
+
+
+def _pairs_least(finding: Finding, gated: int, in_looks: bool) -> int:
+    if finding.threshold.is_absolute:
+        return LOOKS[0]
+    looks_worse = finding.loss is not None and finding.loss >= finding.threshold.limit
+    return next(pairs for pairs in count(1) if ranks(pairs, gated, in_looks)[0 if looks_worse else 1])
+
+
+def _excess_failures(baseline: Side, candidate: Side, pairs: Sequence[int], rank: int) -> list[Finding]:
+    """A finding if the candidate fails more requests than the baseline over all measured phases, else none."""
+    if not pairs or not any(each.get("errors") for run in candidate.runs for each in run["operations"].values()):
+        return []
+    # Both int64[side, pair].
+    failed, total = np.array([_failures_by_pair(side, pairs) for side in (baseline, candidate)]).transpose(2, 0, 1)
+    total = np.maximum(total, 1)
+    shares = failed / total
+    expected = shares[0] * total[1]
+    tolerated = expected + FEW_FAILURES + CHANCE_DEVIATIONS * np.sqrt(expected)
+    excess = walsh_averages((failed[1] - tolerated) / total[1])
+    before, after = (failed.sum(axis=1) / total.sum(axis=1)).tolist()
+    is_sure = rank > 0 and excess[rank - 1] > 0
+    if not is_sure and not (np.median(excess) > 0 and after > SUSPICIOUS_RATIO * before):
+        return []
+    finding = Finding(
+        NO_MORE_ERRORS, Verdict.REGRESSED if is_sure else Verdict.INCONCLUSIVE, len(pairs), baseline_value=before,
+        candidate_value=after, baseline_most=float(shares[0].max()), candidate_most=float(shares[1].max()),
+    )  # fmt: skip
+    return [finding]
+
+
+def _failures_by_pair(side: Side, pairs: Sequence[int]) -> list[tuple[int, int]]:
+    return [failures_of(run for run in side.runs if run["repeat"] == pair) for pair in pairs]
 
 
 def ranks(pairs: int, gated: int, in_looks: bool) -> tuple[int, int]:
@@ -157,11 +215,15 @@ def _compared(
     if len(known) < len(pairs):
         missing = len(pairs) - len(known)
         why = f"{missing} of {len(pairs)} pairs have no {threshold.metric.name} of {operation} that can be relied on"
-        return Finding(threshold, Verdict.INCONCLUSIVE, len(pairs), why=why)
+        runs = [run for side in (baseline, candidate) for run in side.of_phase(phase).values()]
+        is_short = any(threshold.metric.is_doubtful(run, operation) for run in runs)
+        return Finding(threshold, Verdict.INCONCLUSIVE, len(pairs), why=why, needs_longer_runs=is_short)
     if not known:
         return Finding(threshold, Verdict.INCONCLUSIVE, 0)
     logs = np.log([b / a for a, b in known])
-    return _decided(threshold, -logs if threshold.metric.higher_is_better else logs, bounds)
+    finding = _decided(threshold, -logs if threshold.metric.higher_is_better else logs, bounds)
+    before, after = np.median(known, axis=0).tolist()
+    return replace(finding, operation=operation, baseline_value=before, candidate_value=after)
 
 
 def _decided(threshold: Threshold, worse: Floats, bounds: tuple[int, int]) -> Finding:
@@ -201,7 +263,10 @@ def _limited(threshold: Threshold, baseline: Side, candidate: Side, phase: str, 
     verdict = Verdict.PASSED if len(pairs) >= LOOKS[0] else Verdict.INCONCLUSIVE
     if worst[1] > threshold.limit:
         verdict = Verdict.REGRESSED
-    return Finding(threshold, verdict, len(pairs), candidate_most=worst[1], baseline_most=worst[0])
+    return Finding(
+        threshold, verdict, len(pairs), candidate_most=worst[1], baseline_most=worst[0], baseline_value=worst[0],
+        candidate_value=worst[1],
+    )  # fmt: skip
 
 
 def disturbed(baseline: Side, candidate: Side, phase: str) -> list[int]:

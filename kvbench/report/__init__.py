@@ -27,6 +27,9 @@ def write(folders: Path | Sequence[Path], out: Path) -> list[Path]:
     written.
     """
     # What draws and lays out takes time to load; only those who write a report wait for it.
+    from kvbench.artifact.errors import ArtifactError
+    from kvbench.compare.folders import read_folders, run_folders
+    from kvbench.report import trend
     from kvbench.report.page import page_of
     from kvbench.report.studies import check_alone, page_of_study, parts_of
     from kvbench.report.views import open_results
@@ -36,4 +39,9 @@ def write(folders: Path | Sequence[Path], out: Path) -> list[Path]:
     if len(given) == 1 and (parts := parts_of(given[0])):
         return write_page(page_of_study(given[0], parts), out)
     check_alone(given)
+    results = len({run_folders(folder)[0].resolve().parent for folder in given})
+    if results > trend.RESULTS_MAX:
+        raise ArtifactError(f"{results:,} results are too many for one page", f"give up to {trend.RESULTS_MAX:,}")
+    if results >= trend.RESULTS_MIN:
+        return write_page(trend.page_of_trend(read_folders(given)), out)
     return write_page(page_of(open_results(given)), out)

@@ -11,7 +11,7 @@ from kvbench.compare import numbers
 
 Floats = npt.NDArray[np.float64]
 
-LINEAR, LOG, TIME, ODDS = "linear", "log", "time", "odds"
+LINEAR, LOG, TIME, ODDS, INDEX = "linear", "log", "time", "odds", "index"
 LOG_RATIO_MIN = 15.0
 """Values that span more than this are shown on a logarithmic axis."""
 HEADROOM = 1.06
@@ -29,14 +29,16 @@ class Axis:
     """One direction of a plot."""
 
     kind: str
-    """LINEAR, LOG, TIME (in s), or ODDS: 1 / (1 - p) for a percentile p."""
+    """LINEAR, LOG, TIME (in s), INDEX (positions from 1), or ODDS: 1 / (1 - p) for a percentile p."""
     low: float
     high: float
+    labels: tuple[str, ...] = ()
+    """Of an INDEX axis: the name of each position, in one or more lines."""
 
     def place(self, values: npt.ArrayLike) -> Floats:
         """0 at the low end, 1 at the high one."""
         given = np.asarray(values, dtype=np.float64)
-        if self.kind in (LINEAR, TIME):
+        if self.kind in (LINEAR, TIME, INDEX):
             return np.asarray((given - self.low) / (self.high - self.low))
         with np.errstate(divide="ignore", invalid="ignore"):
             found = np.log(np.maximum(given, self.low / 10) / self.low) / math.log(self.high / self.low)
@@ -46,6 +48,10 @@ class Axis:
         """Up to about ``most`` values with their names."""
         if self.kind == TIME:
             return self._times(most)
+        if self.kind == INDEX:
+            # Labels are wider than numbers. The last position is always named.
+            step = math.ceil(1.5 * len(self.labels) / most)
+            return [(index, self.labels[index - 1]) for index in reversed(range(len(self.labels), 0, -step))]
         if self.kind == ODDS:
             return self._odds()
         return self._decades(most) if self.kind == LOG else self._steps(most)

@@ -6,6 +6,7 @@ from typing import Any
 
 from kvbench.client.operations import OPERATIONS, PROTOCOLS
 from kvbench.compare import numbers
+from kvbench.compare.identity import server_commit
 from kvbench.ops.kinds import KIND_NAMES
 from kvbench.report.blocks import Card, Cell, Column, Table
 from kvbench.report.views import ReportView, TargetView, changed, number, table
@@ -31,10 +32,16 @@ def caption_of(view: ReportView) -> str:
         _joined([f"workload {view.workload}{_changed(view)}", _clients(view, plan)]),
         _joined([machine.get("cpu_model"), _cores(machine), _file_system(manifest)]),
         f"{runs} of {'up to ' if unequal else ''}{_lasted(view.end_s)}",
-        str(manifest.get("started", ""))[:10],
+        dates_of(view),
         f"kvbench {view.kvbench}",
     ]
     return " · ".join(part for part in parts if part)
+
+
+def dates_of(view: ReportView) -> str:
+    """The day of the runs, or their first and last day."""
+    days = sorted({str(run.manifest.get("started", ""))[:10] for run in view.stored} - {""})
+    return " to ".join(dict.fromkeys(days[:1] + days[-1:]))
 
 
 def _changed(view: ReportView) -> str:
@@ -103,6 +110,9 @@ def target_card(target: TargetView) -> Card:
     members = number(about.get("members")) or 1
     facts = [
         ("Version", _joined([f"{about.get('kind', '')} {about.get('version', '')}".strip(), *_build(about)])),
+        ("Commit", server_commit(target.manifest)),
+        ("Built with", about["build"] if isinstance(about.get("build"), str) else ""),
+        ("Started", str(target.manifest.get("started", ""))),
         ("Members", f"{members}{'' if about.get('local', True) else ', not started by kvbench'}"),
         ("fsync", _setting(about, "fsync")),
         ("Snapshots", _setting(about, "snapshots")),
@@ -117,7 +127,8 @@ def target_card(target: TargetView) -> Card:
 
 def _build(about: Mapping[str, Any]) -> list[str]:
     """What the program says of itself beyond its version."""
-    lines = [str(line) for line in (*(about.get("build") or ()), *(about.get("java") or ())[:1])]
+    build = about["build"] if isinstance(about.get("build"), list) else []
+    lines = [str(line) for line in (*build, *(about.get("java") or ())[:1])]
     return [line for line in lines if "Version: " not in line or "Go " in line]
 
 

@@ -141,7 +141,7 @@ def _panel(panel: Panel, corner: tuple[float, float], width: float, margin: floa
     shapes, y = _tick_rows_of(frame, y)
     items += shapes
     items += _x_names(frame, y + 13)
-    y += 16
+    y += 16 + ROW * max((label.count("\n") for label in panel.x.labels), default=0)
     if panel.x_title:
         items.append(
             Text(left + margin + inner / 2, y + 11, shortened(panel.x_title, SMALL, width), SMALL, anchor="middle")
@@ -167,13 +167,16 @@ def _x_names(frame: _Frame, y: float) -> list[Shape]:
         if panel.over_time and place == len(ticks) - 1:
             name = f"{name} {panel.x.unit}"
         x = float(frame.xs(value))
-        half = text_width(name, SMALL) / 2
+        lines = name.split("\n")
+        half = max(text_width(line, SMALL) for line in lines) / 2
         # The outermost names stay within the picture.
         x = min(max(x, half - frame.left), frame.width + frame.right - half)
         if x - half < free:
             continue
         free = x + half + 4
-        items.append(Text(frame.left + x, y, name, SMALL, anchor="middle", at=value if panel.over_time else None))
+        at = value if panel.over_time else None
+        for row, line in enumerate(lines):
+            items.append(Text(frame.left + x, y + ROW * row, line, SMALL, anchor="middle", at=at))
     return items
 
 

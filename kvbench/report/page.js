@@ -49,7 +49,7 @@
     const text = `<svg xmlns="http://www.w3.org/2000/svg" width="${whole[0]}" height="${whole[1]}" viewBox="0 0 ${whole.join(" ")}"`
       + ` font-family='${chart.getAttribute("font-family")}'><rect width="100%" height="100%" fill="var(--ground)"/>`
       + line(figure.dataset.title, 32, 17, "text", ' font-weight="600"') + xml(inside) + lines + "</svg>";
-    return [text.replace(/var\((--\w+)\)/g, (_, name) => colour(name)), whole];
+    return [text.replace(/var\((--\w+)[^)]*\)/g, (_, name) => colour(name)), whole];
   };
   const download = (blob, name) => {
     const link = document.createElement("a");
@@ -93,6 +93,7 @@
     return `${Math.floor(seconds / 3600)}:${part(seconds / 60 % 60)}:${part(seconds % 60)}`;
   };
   const across = (x, share) => x.kind === "time" ? moment(x.at(share), x.high)
+    : x.kind === "index" ? `No. ${Math.round(x.at(share))}`
     : x.kind === "odds" ? `${Number((100 - 100 / x.at(share)).toPrecision(6))} %` : shown(x.at(share));
 
   // The points of a path in pixels of its plot: "M" and "l" with steps from each point to the next.

@@ -6,12 +6,14 @@ from dataclasses import replace
 from kvbench.artifact.schema import VERSION
 from kvbench.compare import fault_costs, ratio_text
 from kvbench.compare.answer import Answer, answer
-from kvbench.compare.folders import StoredRun
+from kvbench.compare.folders import invalid_notes
+from kvbench.compare.history import history_of
 from kvbench.compare.warnings import warnings_of, where
 from kvbench.export.table import csv_of
 from kvbench.report import facts, tables
 from kvbench.report.blocks import Block, Cards, Commands, Download, Facts, Page, Paragraph, Picture, Points, Section
 from kvbench.report.charts import CHARTS
+from kvbench.report.gates import with_verdicts
 from kvbench.report.views import ReportView, changed
 
 SENTENCES_MAX = 12
@@ -29,24 +31,25 @@ SHORT = {
 
 def page_of(view: ReportView) -> Page:
     """The page of one result, or of several side by side."""
-    names = [target.label for target in view.targets]
+    names = [target.name for target in view.targets]
     found = answer(view.comparison, names) if names else Answer(NOTHING)
     settings = changed(view.manifest)
     cut_off = f"Not all of this came to its end: {', '.join(view.unfinished)}. The numbers are of what was there."
-    return Page(
+    page = Page(
         title=title_of(view),
         question=view.question or title_of(view),
         answer=found.text,
         sure=" ".join(filter(None, (found.sure, f"Set for this run: {settings}." if settings else ""))),
-        about=" · ".join(filter(None, (f"workload {view.workload}", str(view.manifest.get("started", ""))[:10]))),
+        about=" · ".join(filter(None, (f"workload {view.workload}", facts.dates_of(view)))),
         sections=tuple(sections_of(view)),
-        notes=(cut_off,) if view.unfinished else (),
+        notes=(*invalid_notes(view.stored), *((cut_off,) if view.unfinished else ())),
     )
+    return with_verdicts(page, view.stored)
 
 
 def title_of(view: ReportView) -> str:
     """The workload, and the targets while their names fit in a line."""
-    names = [target.label for target in view.targets]
+    names = [target.name for target in view.targets]
     if not names:
         return f"kvbench: {view.workload}"
     listed = " against ".join(names) if len(names) <= 3 else f"{len(names)} targets"
@@ -67,7 +70,7 @@ def sections_of(view: ReportView, called: str = "") -> list[Section]:
         _compared(view, [picture for picture in pictures if picture.chart.name not in SHORT]),
         Section("Was anything lost?", (Points(checks),), "Checks") if checks else None,
         None if pods is None else Section("Pods", (pods,), "Pods"),
-        None if faults is None else Section("What faults cost", (*_told(view), faults), "Faults"),
+        None if faults is None else Section("What faults cost", (*_fault_sentences(view), faults), "Faults"),
         *(Section(each.chart.title, (each,), SHORT[each.chart.name]) for each in pictures if each.chart.name in SHORT),
         Section("What limited each target", (Cards(tuple(tables.limits_of(view))),), "Limits"),
         _runs(view),
@@ -78,7 +81,7 @@ def sections_of(view: ReportView, called: str = "") -> list[Section]:
     return [_called(section, called) for section in sections] if called else sections
 
 
-def _told(view: ReportView) -> list[Block]:
+def _fault_sentences(view: ReportView) -> list[Block]:
     """What each fault cost in a sentence, and how the clients behaved, which decides half of it."""
     said, rules = fault_costs.sentences(view.comparison), fault_costs.rules(view.comparison)
     return [Points(tuple((sentence, "") for sentence in said)), *map(Paragraph, rules)] if said else []
@@ -102,7 +105,7 @@ def _cut(text: str) -> str:
 
 
 def _warnings(view: ReportView) -> Section | None:
-    names = [target.label for target in view.targets]
+    names = [target.name for target in view.targets]
     found = tuple((_cut(each.text), where(each, view.comparison, names)) for each in warnings_of(view.comparison))
     return Section("Before believing these numbers", (Points(found),), "Warnings") if found else None
 
@@ -123,12 +126,8 @@ def _runs(view: ReportView) -> Section | None:
     table = tables.each_run(view)
     if table is None:
         return None
-    runs = [
-        StoredRun(run.artifact.folder, run.artifact.manifest, tuple(phase.entry for phase in run.phases))
-        for target in view.targets
-        for run in target.runs
-    ]
-    data = Download("kvbench-runs.csv", "These figures as CSV, a row per run", csv_of(runs), "text/csv")
+    content = csv_of(history_of(view.stored, valid_only=True))
+    data = Download("kvbench-runs.csv", "These figures as CSV, a row per run that counts", content, "text/csv")
     return Section("Each run" if view.repeats > 1 else "All figures", (table, data), "Figures")
 
 

@@ -17,6 +17,8 @@ from kvbench.stats.verdict import request_columns
 
 GRID = 600
 """Moments at which samples of several runs are compared."""
+TURN_GAP_NS = 0.9e9
+"""Just under one turn of alternating load."""
 EDGE = 0.3
 """Share of its length that the time between two samples may reach beyond a run."""
 RATES_MIN = 20
@@ -155,7 +157,9 @@ def rate(run: RunView, members: Iterable[Samples], columns: Sequence[str]) -> tu
         t_ns, total = _sum([_readings(samples, column) for column in columns])
         if len(t_ns) > 1:
             # Beside those of the clock there are samples at the phases' ends, a moment before or after them.
-            kept = _apart(t_ns, float(np.median(np.diff(t_ns))) / 2)
+            gap_ns = float(np.median(np.diff(t_ns))) / 2
+            # Under alternating load, all samples from the other side's turn fall on one moment.
+            kept = _apart(t_ns, max(gap_ns, TURN_GAP_NS) if run.artifact.context.takes_turns else gap_ns)
             t_ns, total = t_ns[kept], total[kept]
         if len(t_ns) > 1:
             lasted = np.maximum(np.diff(t_ns), 1.0)

@@ -1,9 +1,8 @@
 """Drawings as SVG: within a page, where colours follow its theme, or as a file of its own."""
 
-import base64
-import io
 from collections.abc import Callable, Iterable
 from html import escape
+from itertools import groupby
 
 import numpy as np
 
@@ -11,12 +10,19 @@ from kvbench.report.drawing import BOTH, INKS, Area, Box, Cells, Dot, Drawing, F
 
 FONT = 'system-ui, "Segoe UI", Roboto, "Helvetica Neue", Arial, "DejaVu Sans", sans-serif'
 Colour = Callable[[str], str]
+SHADES = 15
+"""Of a heat map: as many as an eye tells apart."""
 NO_BREAK = "\N{NO-BREAK SPACE}"
 
 
-def inline(drawing: Drawing, label: str, kind: str = "") -> str:
-    """For a page that defines a variable for each of INKS. ``kind``: its class."""
-    return _svg(drawing, lambda ink: f"var(--{ink})", f'class="{kind}" role="img" aria-label="{escape(label)}"')
+def inline(drawing: Drawing, label: str, kind: str = "", is_shown: bool = True) -> str:
+    """For a page that defines a variable for each of INKS. ``kind``: its class.
+
+    Where a security policy blocks the page's styles, as Jenkins' does, attributes give colours, size and visibility.
+    """
+    size = f'width="{drawing.width:g}" height="{drawing.height:g}"' if is_shown else 'display="none"'
+    attributes = f'class="{kind}" {size} role="img" aria-label="{escape(label)}"'
+    return _svg(drawing, lambda ink: f"var(--{ink},{INKS[ink][0]})", attributes)
 
 
 def file(drawing: Drawing, label: str) -> str:
@@ -54,11 +60,7 @@ def _shape(shape: Shape, colour: Colour) -> str:
             painted = fill if shape.hollow else f'fill="{colour(shape.ink)}"'
             return f'<circle cx="{shape.x:.5g}" cy="{shape.y:.5g}" r="{shape.radius:g}" {painted}/>'
         case Cells():
-            size = f'width="{shape.width:.5g}" height="{shape.height:.5g}"'
-            return (
-                f'<image x="{shape.x:.5g}" y="{shape.y:.5g}" {size} preserveAspectRatio="none"'
-                f' style="image-rendering:pixelated" href="data:image/png;base64,{_cells_png(shape)}"/>'
-            )
+            return _cells(shape)
         case Group():
             return f"<g>{''.join(_shape(item, colour) for item in shape.items)}</g>"
         case Plot():
@@ -120,17 +122,23 @@ def _tenths(value: int, before: str) -> str:
     return f"-{text}" if value < 0 else f"{before}{text}"
 
 
-def _cells_png(shape: Cells) -> str:
-    from PIL import Image
-
-    colour = BOTH[shape.series % len(BOTH)]
-    pixels = np.zeros((*shape.shares.shape, 4), np.uint8)
-    pixels[..., :3] = [int(colour[place : place + 2], 16) for place in (1, 3, 5)]
-    # Sixteen steps are as many as an eye tells apart, and take a fraction of the room.
-    pixels[..., 3] = np.round(np.clip(shape.shares, 0, 1) * 15) * 17
-    buffer = io.BytesIO()
-    Image.fromarray(pixels, "RGBA").save(buffer, "PNG", compress_level=9)
-    return base64.b64encode(buffer.getvalue()).decode("ascii")
+def _cells(shape: Cells) -> str:
+    """One path of horizontal strokes per shade. An embedded bitmap would be blocked by Jenkins' security policy."""
+    strokes: dict[int, list[str]] = {}
+    pens: dict[int, tuple[int, int]] = {}
+    for y, row in enumerate(np.round(np.clip(shape.shares, 0, 1) * SHADES).astype(int).tolist()):
+        x = 0
+        for shade, cells in groupby(row):
+            length = len(list(cells))
+            if shade:
+                pen_x, pen_y = pens.get(shade, (0, 0))
+                strokes.setdefault(shade, []).append(f"m{x - pen_x} {y - pen_y}h{length}")
+                pens[shade] = x + length, y
+            x += length
+    rows, columns = shape.shares.shape
+    placed = f"translate({shape.x:.5g} {shape.y:.5g}) scale({shape.width / columns:.5g} {shape.height / rows:.5g})"
+    paths = "".join(f'<path d="M0 .5{"".join(own)}" opacity="{shade / SHADES:.2g}"/>' for shade, own in strokes.items())
+    return f'<g transform="{placed}" stroke="{BOTH[shape.series % len(BOTH)]}" shape-rendering="crispEdges">{paths}</g>'
 
 
 def printable(text: str) -> str:

@@ -5,6 +5,7 @@ from typing import Any
 
 from kvbench.compare import fault_costs, metrics, numbers, ratio_text
 from kvbench.compare.answer import Subject, subject_of
+from kvbench.compare.comparison import DOES_NOT_COUNT
 from kvbench.compare.pairs import Ratio
 from kvbench.compare.warnings import masked, merged
 from kvbench.report.blocks import Card, Cell, Column, Table
@@ -47,14 +48,15 @@ def side_by_side(view: ReportView) -> Table | None:
             if side is not comparison.sides[0]:
                 compared = comparison.compared(side, subject.phase, subject.operation, metric)
                 lines.append(ratio_text.with_interval(compared.ratio) if compared.ratio else compared.why_not)
+            if side.mark and side.mark not in lines:
+                lines.append(side.mark)
             cells.append(Cell(tuple(lines), key=figure.median))
         rows.append(tuple(cells))
     where = f" in phase {subject.phase}" if len(view.phase_names) > 1 else ""
     note = f"Of {subject.operation}{where}: medians of the runs" + (", their range" if view.repeats > 1 else "")
     if len(view.targets) > 1:
-        known = next((each for each in _ratios(view, subject) if each), None)
-        note += f", and ratios to {view.targets[0].label}" + (f" ({ratio_text.how_sure(known)})" if known else "")
-    columns = [_column(metric, subject.operation) for metric in FIGURES]
+        note += f", and ratios to {view.targets[0].name} ({ratio_text.how_sure_of_all(_ratios(view, subject))})"
+    columns = [column_of(metric, subject.operation) for metric in FIGURES]
     return Table((Column("target", is_text=True), *columns), tuple(rows), f"{note}.")
 
 
@@ -65,7 +67,7 @@ def _ratios(view: ReportView, subject: Subject) -> Iterator[Ratio | None]:
             yield view.comparison.compared(side, subject.phase, subject.operation, metric).ratio
 
 
-def _column(metric: metrics.Metric, operation: str) -> Column:
+def column_of(metric: metrics.Metric, operation: str) -> Column:
     """A metric's title without what the table's other columns say too."""
     if metric is metrics.THROUGHPUT and operation == POD:
         return Column("throughput", "pods/s")
@@ -121,7 +123,7 @@ def _row(view: ReportView, target: TargetView, run: RunView, phase: PhaseView, n
     members = phase.entry["members"]
     memory = tuple(f"{member['name']} {numbers.size(member['rss_bytes_max'])}" for member in members)
     return (
-        Cell((target.label,), target.place),
+        Cell((target.name, DOES_NOT_COUNT) if phase.entry.get("invalid") else (target.name,), target.place),
         Cell((run_name(view, run, phase),)),
         Cell((name,)),
         Cell((numbers.count(operation["throughput_ops_s"]),), key=operation["throughput_ops_s"]),

@@ -1,7 +1,7 @@
 """Results as a report shows them: targets with a letter each, their runs, and the runs' measured phases on one axis."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import accumulate
 from pathlib import Path
@@ -12,9 +12,18 @@ import numpy.typing as npt
 
 from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError
-from kvbench.artifact.reader import Artifact, artifact_folders, read
-from kvbench.compare.comparison import Comparison, of_summary
-from kvbench.compare.folders import REPEATS_MAX, StoredRun, of_runs, stored_run, with_success
+from kvbench.artifact.reader import Artifact
+from kvbench.compare.comparison import Comparison, name_of
+from kvbench.compare.folders import (
+    REPEATS_MAX,
+    StoredRun,
+    check_alike,
+    invalid_notes,
+    of_runs,
+    read_run,
+    run_folders,
+)
+from kvbench.compare.identity import given_name, result_names
 from kvbench.ops.results import PhaseResult
 from kvbench.report.drawing import INKS, SERIES, Floats, letter
 from kvbench.stats.verdict import POD
@@ -77,8 +86,15 @@ class TargetView:
     """One target and all its runs, with one letter and colour throughout the report."""
 
     place: int
-    label: str
+    name: str
     runs: list[RunView]
+    mark: str = ""
+    """Says so if runs of it do not count."""
+
+    @property
+    def label(self) -> str:
+        """Its name with its mark, for legends and tables."""
+        return f"{self.name} ({self.mark})" if self.mark else self.name
 
     @property
     def letter(self) -> str:
@@ -106,6 +122,8 @@ class ReportView:
     targets: list[TargetView]
     comparison: Comparison
     """The same targets in the same order."""
+    stored: tuple[StoredRun, ...] = ()
+    """Every run that was found, unreadable ones included."""
     unfinished: tuple[str, ...] = ()
     """Names of the runs that did not come to their end."""
 
@@ -161,7 +179,9 @@ def number(value: Any) -> int:
 
 
 def label_of(target: Mapping[str, Any]) -> str:
-    """What a target is called in charts: its kind, version, and whatever is not as usual."""
+    """What a target is called in charts: its ``name=``, else its kind, version, and whatever is not as usual."""
+    if given_name(target):
+        return name_of(target)
     name = f"{target.get('kind', 'target')} {target.get('version', '')}".strip()
     parts = []
     members = number(target.get("members")) or 1
@@ -177,41 +197,29 @@ def label_of(target: Mapping[str, Any]) -> str:
 def open_results(folders: Sequence[Path]) -> ReportView:
     """The results in one or more folders, each of one command or of a single run.
 
-    Raises ArtifactError for folders without results, damaged ones, and several that cannot be compared.
+    Raises ArtifactError for folders without a readable run, and for results that cannot be compared.
     """
-    artifacts: dict[str, Artifact] = {}
-    by_folder: dict[Path, list[str]] = {}
-    for folder in folders:
-        for path in artifact_folders(folder):
-            name = str(path.resolve())
-            if name not in artifacts:
-                artifacts[name] = read(path, by_second=False, stretches=schema.STRETCHES)
-            by_folder.setdefault(folder, []).append(name)
-    if len(artifacts) > FOLDERS_MAX:
-        raise ArtifactError(f"{len(artifacts)} runs are too many for one page", f"give up to {FOLDERS_MAX}")
-    stored = {name: stored_run(artifact, name) for name, artifact in artifacts.items()}
-    if len(by_folder) == 1:
-        comparison = _of_one(stored, artifacts)
-    else:
-        runs = [with_success(folder, [stored[name] for name in names]) for folder, names in by_folder.items()]
-        comparison = of_runs([run for own in runs for run in own])
-    return view_of(comparison, artifacts)
-
-
-def _of_one(stored: Mapping[str, StoredRun], artifacts: Mapping[str, Artifact]) -> Comparison:
-    """The targets of one result, those without a success too: what failed is to be seen."""
+    paths = {str(path.resolve()): path for folder in folders for path in run_folders(folder)}
+    if len(paths) > FOLDERS_MAX:
+        raise ArtifactError(f"{len(paths)} runs are too many for one page", f"give up to {FOLDERS_MAX}")
+    loaded = {name: read_run(path, name, schema.STRETCHES) for name, path in paths.items()}
+    runs = [run for run, _ in loaded.values()]
+    artifacts = {name: artifact for name, (_, artifact) in loaded.items() if artifact is not None}
+    if not artifacts:
+        raise ArtifactError(f"no run can be read: {'; '.join(invalid_notes(runs))}", "restore the files, or run again")
+    if len({run.result for run in runs}) > 1:
+        check_alike(runs)
     workloads = list(dict.fromkeys(artifact.context.workload for artifact in artifacts.values()))
     if len(workloads) > 1:
         raise ArtifactError(f"runs of several workloads: {', '.join(workloads)}", "report on each of them alone")
-    entries = [entry for run in stored.values() for entry in run.phases]
-    entries.sort(key=lambda entry: (int(entry["repeat"]), int(entry["target"].get("position", 0))))
-    return of_summary({"runs": entries})
+    return _view_of(runs, artifacts)
 
 
-def view_of(comparison: Comparison, artifacts: Mapping[str, Artifact]) -> ReportView:
-    """A comparison whose entries name their "artifact" by its key in ``artifacts``."""
+def _view_of(stored: Sequence[StoredRun], artifacts: Mapping[str, Artifact]) -> ReportView:
+    """Runs whose entries name their "artifact" by its key in ``artifacts``."""
+    comparison = of_runs(stored)
     labels = _labels([side.runs[0]["target"] for side in comparison.sides])
-    results = list(dict.fromkeys(artifact.folder.resolve().parent for artifact in artifacts.values()))
+    results = result_names([run.result for run in stored])
     starts_s = _phase_starts(comparison, artifacts)
     targets = []
     for place, (side, label) in enumerate(zip(comparison.sides, labels, strict=True)):
@@ -220,11 +228,14 @@ def view_of(comparison: Comparison, artifacts: Mapping[str, Artifact]) -> Report
             by_artifact.setdefault(str(entry["artifact"]), []).append(entry)
         runs = [_run_view(artifacts[called], phases, starts_s) for called, phases in by_artifact.items()]
         if len(results) > 1:
-            label = f"{label} ({runs[0].artifact.folder.resolve().parent.name})"
-        if labels.count(label) > 1:
-            # The same server on both sides, as to see how much chance does.
-            label = f"{label} [{place + 1}]"
-        targets.append(TargetView(place, label, runs))
+            label = f"{label} ({results[runs[0].artifact.folder.resolve().parent]})"
+        targets.append(TargetView(place, label, runs, side.mark))
+    names = [target.name for target in targets]
+    # The same server on both sides, as to see how much chance does.
+    targets = [
+        replace(each, name=f"{each.name} [{each.place + 1}]") if names.count(each.name) > 1 else each
+        for each in targets
+    ]
     first = next(iter(artifacts.values()))
     return ReportView(
         workload=first.context.workload,
@@ -232,7 +243,8 @@ def view_of(comparison: Comparison, artifacts: Mapping[str, Artifact]) -> Report
         manifest=first.manifest,
         targets=targets,
         comparison=comparison,
-        unfinished=tuple(each.folder.name for each in artifacts.values() if not each.is_complete),
+        stored=tuple(stored),
+        unfinished=tuple(run.folder.name for run in stored if run.is_partial),
     )
 
 

@@ -78,7 +78,7 @@ def _label(chart: Chart) -> str:
 def _inline(chart: Chart) -> str:
     """The chart for a desk and for a phone; the page shows one of them."""
     drawings = ((draw(chart, width), kind) for width, kind in ((WIDE, "wide"), (NARROW, "narrow")))
-    return "".join(svg.inline(drawing, _label(chart), kind) for drawing, kind in drawings)
+    return "".join(svg.inline(drawing, _label(chart), kind, is_shown=kind == "wide") for drawing, kind in drawings)
 
 
 def _printable(text: str) -> str:

@@ -54,7 +54,7 @@ def run_cells(comparison: Comparison, side: Side, phase: str) -> list[str]:
     return [
         "-" if cpu is None else f"{cpu.median / 1e3:.2f} µs",
         "-" if memory is None else f"{memory.median / (1 << 20):,.0f} MiB",
-        ", ".join(dict.fromkeys(str(run["verdict"]) for run in side.of_phase(phase).values())),
+        side.mark or ", ".join(dict.fromkeys(str(run["verdict"]) for run in side.of_phase(phase).values())),
     ]
 
 

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from kvbench.artifact.errors import ArtifactError
 from kvbench.compare import ratio_text
 from kvbench.compare.comparison import Compared, Comparison, Figure, Side
-from kvbench.compare.folders import StoredRun, check_alike, read_runs, side_of
+from kvbench.compare.folders import StoredRun, check_alike, side_of
 from kvbench.compare.metrics import Metric
-from kvbench.compare.warnings import warnings_of, where
+from kvbench.compare.warnings import warning_lines
 from kvbench.gate.verdict import main_operation
-from kvbench.study.folder import StudyFolder
+from kvbench.study.folder import StudyFolder, stored_run
 from kvbench.study.noise import Noise, of_pairs
 from kvbench.study.plan import Cell, StudyPlan
 from kvbench.targets.spec import MEMORY
@@ -101,7 +101,7 @@ def find(folder: StudyFolder) -> Findings:
     everything = Comparison(tuple(sides.values()))
     phase = main.phase if main else everything.phases[-1]
     operation = main.operation if main else main_operation(everything.sides[0], phase)
-    gaps = (*plan.left_out, *_missing(plan, stored), *_makers(runs))
+    gaps = (*plan.left_out, *_missing(plan, stored), *folder.invalid_notes(), *_makers(runs))
     return Findings(
         plan=plan,
         phase=phase,
@@ -110,7 +110,7 @@ def find(folder: StudyFolder) -> Findings:
         everything=everything,
         runs=runs,
         gaps=gaps,
-        warnings=(*gaps, *_of_runs(everything)),
+        warnings=(*gaps, *warning_lines(everything)),
         noise=() if main else tuple(_noise(plan, stored, phase, operation)),
     )
 
@@ -119,7 +119,7 @@ def _read(folder: StudyFolder, cell: Cell) -> list[StoredRun]:
     """The runs of a cell that count; of pairs, those of both sides."""
     blocks = range(1, cell.blocks + 1)
     names = [name for block in blocks if folder.is_made(cell, block) for name in folder.plan.folders(cell, block)]
-    return [run for name in names for run in read_runs(folder.path / name)]
+    return [stored_run(folder.path / name) for name in names]
 
 
 def _groups(plan: StudyPlan, sides: dict[Cell, Side], compare: str) -> Iterator[Group]:
@@ -169,7 +169,3 @@ def _makers(runs: tuple[StoredRun, ...]) -> Iterator[str]:
     makers = dict.fromkeys(f"{run.manifest.get('kvbench')} ({run.manifest.get('commit', '')[:12]})" for run in runs)
     if len(makers) > 1:
         yield f"the runs were made by {len(makers)} states of kvbench: {', '.join(makers)}"
-
-
-def _of_runs(comparison: Comparison) -> list[str]:
-    return [f"{where(warning, comparison)}: {warning.text}" for warning in warnings_of(comparison)]

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from kvbench import __version__
 from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.files import read_json, write_json
+from kvbench.compare.folders import StoredRun, invalid_notes, read_run
 from kvbench.run.checks import check_folder
 from kvbench.run.request import ExitCode, RunFailure
 from kvbench.study.plan import Cell, StudyPlan, differences
@@ -61,6 +63,12 @@ class StudyFolder:
         """Whether a run came to its end and counts."""
         return all(_counts(self.path / name) for name in self.plan.folders(cell, block))
 
+    def invalid_notes(self) -> list[str]:
+        """Sentences on the runs that are there but do not count."""
+        blocks = [(cell, block) for cell in self.plan.cells for block in range(1, cell.blocks + 1)]
+        folders = [self.path / name for cell, block in blocks for name in self.plan.folders(cell, block)]
+        return invalid_notes([stored_run(folder) for folder in folders if folder.is_dir()])
+
     def clear(self, cell: Cell, block: int) -> None:
         """Remove what an earlier attempt left of a run."""
         for name in self.plan.folders(cell, block):
@@ -77,9 +85,19 @@ class StudyFolder:
 def _counts(folder: Path) -> bool:
     if not (folder / schema.SUMMARY).exists():
         return False
-    with suppress(ArtifactError):
-        return read_json(folder / schema.MANIFEST).get("exit_code") == ExitCode.OK
-    return False
+    run = stored_run(folder)
+    return not run.invalid and run.manifest.get("exit_code") == ExitCode.OK
+
+
+def stored_run(folder: Path) -> StoredRun:
+    """The run in a folder; it is read again only when its files have changed."""
+    states = [path.lstat() for path in folder.iterdir()]
+    return _cached_run(folder, frozenset((state.st_ino, state.st_size, state.st_mtime_ns) for state in states))
+
+
+@lru_cache(maxsize=4096)
+def _cached_run(folder: Path, _files: frozenset[tuple[int, int, int]]) -> StoredRun:
+    return read_run(folder, folder.name)[0]
 
 
 def took_s(folder: Path) -> float | None:

@@ -90,8 +90,6 @@ def _reports(findings: Findings, folder: Path) -> Iterator[Section]:
     """What `kvbench report` says of each part."""
     if len(findings.runs) > RUNS_MAX:
         return
-    made = {run.result for run in findings.runs}
     for part in findings.plan.parts:
-        place = folder / part.name
-        if place.resolve() in made:
-            yield from sections_of(open_results([place]), part.name)
+        if runs := [run.folder for run in findings.runs if run.result == (folder / part.name).resolve()]:
+            yield from sections_of(open_results(runs), part.name)

@@ -27,7 +27,9 @@ def test_a_sure_difference_has_its_interval() -> None:
 
 def test_no_difference_says_which_one_would_have_been_seen() -> None:
     text, _ = found(*side("etcd", 100, 0.04), *side("raft", 100.5, -0.04))
-    assert text.startswith("No difference was seen between") and text.endswith("% would have been.")
+    assert text.startswith("No difference was seen between") and text.endswith(
+        "% would have been. Requests failed: 1.9 % on etcd (1.2.3) and 2.0 % on raft (1.2.3)."
+    )
     assert "answered the most" not in text
 
 
@@ -88,4 +90,4 @@ def test_every_answer_says_when_kvbench_was_the_limit() -> None:
     cost = {"unavailable_s": 1, "failed": 9}
     fault = {"what": "leader killed", "title": "leader killed", "operations": {"put": cost}}
     text, _ = found(entry("etcd", 1, 100.0, faults=[fault], verdict="generator-bound"))
-    assert text.endswith("kvbench itself was the limit of etcd (1.2.3): the store can do more.")
+    assert text.endswith("kvbench itself was the limit of etcd (1.2.3): the store may do more.")

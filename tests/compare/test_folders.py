@@ -10,8 +10,16 @@ import pytest
 from kvbench.artifact.errors import ArtifactError
 from kvbench.cli import main
 from kvbench.compare import metrics
-from kvbench.compare.folders import comparison_of
+from kvbench.compare.comparison import Comparison
+from kvbench.compare.folders import check_alike, check_success, of_runs, read_folders
 from tests.report import results
+
+
+def comparison_of(folders: list[Path]) -> Comparison:
+    runs = read_folders(folders)
+    check_success(runs)
+    check_alike(runs)
+    return of_runs(runs)
 
 
 def change(folder: Path, edit: Callable[[dict[str, Any]], object]) -> Path:

@@ -7,11 +7,10 @@ import os
 import shutil
 import subprocess
 import sys
-from datetime import datetime, timedelta
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import pytest
 
 from kvbench.artifact.errors import ArtifactError
@@ -19,8 +18,8 @@ from kvbench.artifact.reader import read
 from kvbench.cli import main
 from kvbench.compare import metrics
 from kvbench.compare.comparison import of_summary
-from kvbench.export.formats import FORMATS, export, only
-from kvbench.export.runs import open_results
+from kvbench.export.formats import FORMATS, only
+from kvbench.export.runs import open_history
 from kvbench.export.table import csv_of
 from kvbench.ops.results import RESPONSE
 from kvbench.stats import histograms, percentiles
@@ -29,18 +28,19 @@ from tests.report.test_pods import placed
 
 BENCHSTAT = "golang.org/x/perf/cmd/benchstat@v0.0.0-20260929162123-406019bb8b68"
 
-OTAVA = "apache-otava==0.8.0"
-
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return results.write(tmp_path_factory.mktemp("results") / "result", repeats=6, seconds=2, operations=("put", "get"))
 
 
+def export(folder: Path, name: str) -> dict[str, str]:
+    return FORMATS[name](open_history([folder], pytest.fail))
+
+
 def median(folder: Path, kind: str, operation: str, metric: metrics.Metric) -> float:
     """What `kvbench compare` would show."""
-    results_ = open_results(folder)
-    comparison = of_summary({"runs": [entry for run in results_.runs for entry in run.phases]})
+    comparison = of_summary(json.loads((folder / "summary.json").read_text()))
     (side,) = [side for side in comparison.sides if kind in side.key]
     figure = comparison.figure(side, "measure", operation, metric)
     assert figure is not None
@@ -52,8 +52,7 @@ def test_csv_has_a_row_per_run(folder: Path) -> None:
     assert [(row["target"], row["repeat"]) for row in rows][:3] == [("etcd", "1"), ("zookeeper", "1"), ("etcd", "2")]
     rates = sorted(float(row["put_throughput_ops_s"]) for row in rows if row["target"] == "etcd")
     assert (rates[2] + rates[3]) / 2 == pytest.approx(median(folder, "etcd", "put", metrics.THROUGHPUT), rel=1e-6)
-    # What Apache Otava asks of a table: times, and numbers in the columns that are named as metrics.
-    assert all(datetime.fromisoformat(row["time"]).tzinfo and row["commit"] for row in rows)
+    assert all(datetime.fromisoformat(row["time"]).tzinfo and row["kvbench_commit"] for row in rows)
     assert all(float(row[name]) > 0 for row in rows for name in ("put_throughput_ops_s", "get_response_time_p50_ns"))
 
 
@@ -68,36 +67,6 @@ def test_pods_have_a_row_per_moment(folder: Path, tmp_path: Path) -> None:
         export(folder, "pods-csv")
 
 
-@pytest.mark.slow
-@pytest.mark.long
-def test_otava_finds_a_loss_in_the_csv(folder: Path, tmp_path: Path) -> None:
-    """Apache Otava wants another NumPy than kvbench, so it gets an environment of its own."""
-    subprocess.run([sys.executable, "-m", "venv", str(tmp_path / "venv")], check=True)
-    got = subprocess.run([tmp_path / "venv/bin/pip", "install", "--quiet", OTAVA], capture_output=True, text=True)
-    if got.returncode:
-        pytest.skip(f"{OTAVA} cannot be installed here: {got.stderr.strip().splitlines()[-1]}")
-    row, *_ = csv.DictReader(io.StringIO(only(export(folder, "csv"), "csv")))
-    started, rate = datetime.fromisoformat(row["time"]), float(row["put_throughput_ops_s"])
-    noise = np.random.default_rng(1).normal(1.0, 0.01, 40)
-    with (tmp_path / "runs.csv").open("w", newline="") as file:
-        writer = csv.DictWriter(file, row)
-        writer.writeheader()
-        for day, factor in enumerate(noise):
-            rated = rate * factor * (0.8 if day >= 25 else 1.0)
-            time = (started + timedelta(days=day - len(noise))).isoformat()
-            writer.writerow(row | {"time": time, "commit": f"c{day}", "put_throughput_ops_s": rated})
-    (tmp_path / "otava.yaml").write_text(
-        f"tests:\n  put:\n    type: csv\n    file: {tmp_path / 'runs.csv'}\n    time_column: time\n"
-        "    attributes: [commit]\n    metrics: [put_throughput_ops_s]\n"
-    )
-    command = [tmp_path / "venv/bin/otava", "analyze", "put", "--since", "2020-01-01", "--output", "json"]
-    found = subprocess.run(
-        [*command, "--config-file", tmp_path / "otava.yaml"], capture_output=True, text=True, check=True
-    )
-    changes = {each["attributes"]["commit"]: each["changes"] for each in json.loads(found.stdout)["put"]}
-    assert int(changes["c25"][0]["forward_change_percent"]) <= -15, changes
-
-
 def test_what_a_pod_costs_is_exported(tmp_path: Path) -> None:
     folder = placed(tmp_path / "pods")
     texts = {
@@ -110,9 +79,9 @@ def test_what_a_pod_costs_is_exported(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("text", ["=1+1", "+cmd", "-2", "@SUM(A1)", "\t=1", "\r\n=1", " =1", '="a",b'])
 def test_texts_of_users_never_become_formulas(folder: Path, text: str) -> None:
-    (run, *_) = open_results(folder).runs
-    run.manifest["workload"] = {"name": text}
-    row = next(iter(csv.DictReader(io.StringIO(csv_of([run])))))
+    history = open_history([folder / "etcd-1"], pytest.fail)
+    history[0].manifest["workload"] = {"name": text}
+    row = next(iter(csv.DictReader(io.StringIO(csv_of(history)))))
     assert row["workload"][0] == "'" and not any(each < " " for each in row["workload"])
 
 

@@ -115,3 +115,15 @@ def test_unlike_machines_and_benchmarks(tmp_path: Path, written: dict, capsys: p
         assert said in capsys.readouterr().err
     assert main(["gate", "--baseline", first, "--candidate", "etcd", "--fail", "mean:1%"]) == 2
     assert main(["compare", first, str(tmp_path)]) == 2
+
+
+@pytest.mark.parametrize("has_brand", [True, False])
+def test_older_files_are_read_and_are_no_pair_with_todays(
+    written: dict, tmp_path: Path, has_brand: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    machine = {"cpu": {"brand": written["machine_info"]["cpu"].get("brand_raw")}} if has_brand else {}
+    old = write(tmp_path, written | {"datetime": "2020-01-01T10:00:00"}, "old.json", 0, 1.0, machine_info=machine)
+    new = write(tmp_path, written, "new.json", 0, 1.0)
+    assert main(["compare", str(old), str(new)]) == ExitCode.OK
+    assert main(["gate", f"--baseline={old}", f"--candidate={new}", "--fail=mean:5%"]) == ExitCode.INCONCLUSIVE
+    assert "not written in turn" in capsys.readouterr().out

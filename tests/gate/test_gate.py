@@ -9,7 +9,6 @@ from xml.etree import ElementTree
 import pytest
 
 from kvbench.artifact.reader import read_result
-from kvbench.artifact.writer import Writer
 from kvbench.cli import main
 from kvbench.cli.gate_options import GateOptions
 from kvbench.cli.gating import exit_code
@@ -71,20 +70,10 @@ def test_stored_runs_that_are_damaged_or_unlike_are_refused(
     changed = change(path.read_bytes())
     assert changed != path.read_bytes()
     path.write_bytes(changed)
-    assert gate("--baseline", folder, "--candidate", folder, *FAIL) == ExitCode.BAD_CONFIGURATION
+    is_intact = said in ("reads up to 1", "workload: get and put")
+    code = gate("--baseline", folder, "--candidate", folder, *FAIL)
+    assert code == (ExitCode.BAD_CONFIGURATION if is_intact else ExitCode.INVALID_RUN)
     assert said in capsys.readouterr().err
-
-
-def test_a_run_without_a_success_is_left_out_and_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    folder = results.write(tmp_path / "runs", repeats=6, seconds=2)
-    with Writer(folder / "zookeeper-7", kvbench="0.1.0") as writer:
-        writer.manifest(results.manifest("zookeeper", 7, ("measure",), "closed"))
-        writer.phase_started("measure")
-        writer.phase_finished(results.phase(1, "measure", 1, 2, 0, 1e6, ("put",), -1, False))
-        writer.finish()
-    assert gate("--baseline", folder, "--candidate", folder, *FAIL, "--json") == ExitCode.REGRESSED
-    (warning,) = json.loads(capsys.readouterr().out)["warnings"]
-    assert warning == "left out, since not one of their requests succeeded: zookeeper-7"
 
 
 def test_one_replicate_is_too_few_and_names_stay_text(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -94,7 +83,7 @@ def test_one_replicate_is_too_few_and_names_stay_text(tmp_path: Path, capsys: py
     page = tmp_path / "page.md"
     assert gate("--baseline", folder, "--candidate", folder, *FAIL, "--markdown", page) == ExitCode.INCONCLUSIVE
     said = capsys.readouterr().out
-    assert "there is 1 pair" in said and "make more pairs" in said and "\x1b" not in said
+    assert "there is 1 pair" in said and "make 5 pairs or more" in said and "\x1b" not in said
     assert "\x1b" not in page.read_text() and "<b>" not in page.read_text()
     assert main(["compare", str(folder)]) == ExitCode.OK
     assert "\x1b" not in capsys.readouterr().out
@@ -105,6 +94,8 @@ def test_one_replicate_is_too_few_and_names_stay_text(tmp_path: Path, capsys: py
     [
         (("put", "--baseline", "etcd", "--candidate", "etcd", "--fail", "p99:5"), "a percentage is needed"),
         (("--baseline", "etcd", "--candidate", "etcd", *FAIL), "a workload is needed"),
+        (("put", "--baseline", "etcd", "--candidate", "etcd", *FAIL, "--junit", f"{__file__}/a"), "Not a directory"),
+        (("put", "--baseline", "etcd", "--candidate", "etcd", *FAIL, "--markdown", "."), "a directory"),
         (("put", "--baseline", "etcd", *FAIL), "missing --candidate"),
         (("put", "--baseline", "etcd", "--candidate", "etcd"), "missing --fail: give it, or write it into"),
         (("put", "--baseline", "etcd", "--candidate", "etcd", *FAIL, "--max-pairs", "7"), "after 6, 8, 10, 12, 16, 20"),
@@ -218,12 +209,14 @@ def test_load_that_alternates_between_real_servers(tmp_path: Path, capsys: pytes
     assert gate(*sides, *FAIL, "--fail", "server-cpu:5%", "--out", out, "--json", *load) == ExitCode.INCONCLUSIVE
     found = json.loads(capsys.readouterr().out)
     assert (found["pairs"], found["method"]) == (1, "alternating load") and "--budget" in found["ended_by"]
+    assert json.loads((out / "gate.json").read_text()) == found
     runs = json.loads((out / "summary.json").read_text())["runs"]
     assert [run["target"]["label"] for run in runs] == ["etcd", "etcd-2"]
     for run in runs:
         put = run["operations"]["put"]
         assert 2.0 <= run["duration_s"] < 4.0 and put["zero_throughput_s"] == 0
         assert put["completed"] == put["response_time_ns"]["count"] > 0 and put["errors"] == {}
+        assert run["load_s"] == pytest.approx(2.0)
         assert run["machine"]["other_cpu_share"] is None
         # Two servers share the machine's time, each in its own turns.
         assert 0 < sum(member["cpu_s"] for member in run["members"]) < run["duration_s"] * run["machine"]["cpus"]
@@ -263,3 +256,9 @@ def test_workloads_that_place_pods_are_run_whole(
     assert (found["verdict"], found["pairs"]) == ("passed", 6)
     placed = [run["scheduling"]["bound"] for run in read_result(tmp_path / "out").summary["runs"]]
     assert placed == [40] * 12
+
+
+def test_a_file_without_a_workload_says_so(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "gate.toml").write_text('[gate]\nbaseline = "etcd"\ncandidate = "etcd"\nfail = ["p99:5%"]\n')
+    assert gate(tmp_path / "gate.toml") == ExitCode.BAD_CONFIGURATION
+    assert 'gate.workload is missing: add a line such as workload = "put"' in capsys.readouterr().err

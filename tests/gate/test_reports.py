@@ -27,8 +27,10 @@ def result() -> GateResult:
 def test_lines_say_what_is_sure(result: GateResult) -> None:
     text = "\n".join(reports.lines(result))
     assert text.startswith("regressed: ")
-    assert "throughput:5%: regressed: 25.0 % worse" in text
-    assert "p99:5%: passed: 0.0 % better; a loss beyond 0.0 % is ruled out" in text
+    plain = text.replace("\N{MINUS SIGN}", "-")
+    assert "throughput:5%: regressed: 1,000 → 800 requests/s (-20 %); pair by pair -20 %, at best -20 %" in plain
+    assert "allowed: down to -4.8 %" in plain and "allowed: up to +5 %" in plain
+    assert "p99:5%: passed: 4.00 → 4.00 ms (0.0 %)" in text
     assert "8 pairs (whole runs) in 90 s" in text and "pair 2, 5 other work" in text
 
 
@@ -37,12 +39,14 @@ def test_json_has_the_verdict_of_each_threshold(result: GateResult) -> None:
     assert found["verdict"] == "regressed" and found["candidate"] == EVIL
     assert [each["verdict"] for each in found["thresholds"]] == ["regressed", "passed", "passed"]
     assert found["thresholds"][0]["loss"] == pytest.approx(0.25)
+    keys = ("baseline_value", "candidate_value", "change", "paired_change", "allowed_change")
+    assert [found["thresholds"][0][key] for key in keys] == pytest.approx([1000, 800, -0.2, -0.2, 1 / 1.05 - 1])
 
 
 def test_markdown_keeps_names_as_text(result: GateResult) -> None:
     text = reports.markdown(result)
     assert "<b>" not in text and "\x1b" not in text and "\x00" not in text and "\\[a\\](http" in text
-    assert {line.count(" | ") for line in text.splitlines() if line.startswith("| ")} == {3}
+    assert {line.count(" | ") for line in text.splitlines() if line.startswith("| ")} == {4}
 
 
 def test_junit_is_xml_with_a_case_for_each_threshold(result: GateResult) -> None:

@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 
 from kvbench.compare.comparison import Side
-from kvbench.gate import verdict
+from kvbench.gate import verdict, verdict_text
+from kvbench.gate.result import STORED
 from kvbench.gate.thresholds import parse_threshold, parse_thresholds
 from kvbench.gate.verdict import LOOKS, LOWER_RANKS, Verdict
 from tests.compare.entries import with_p99
@@ -97,3 +98,49 @@ def test_pairs_that_other_work_disturbed_are_named() -> None:
     for run, share in zip((*first.runs, *second.runs), (0.1, 0.1, 0.1, 0.15, 0.4, 0.05), strict=True):
         dict.__setitem__(run, "machine", {"other_cpu_share": share})  # type: ignore[arg-type]
     assert verdict.disturbed(first, second, "measure") == [2]
+
+
+def failing(name: str, failures: list[int], code: str = "UNAVAILABLE") -> Side:
+    found = side(name, [10_000.0] * len(failures))
+    for run, count in zip(found.runs, failures, strict=True):
+        run["operations"]["put"]["errors"] = {code: count}
+    return found
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "limits", "expected"),
+    [
+        ([0] * 6, [500] * 6, (), Verdict.REGRESSED),
+        ([100] * 6, [180] * 6, (), Verdict.REGRESSED),
+        ([0] * 6, [500] * 6, ("errors:6%",), Verdict.PASSED),
+        ([0] * 6, [1, 3, 2, 1, 1, 4], (), Verdict.PASSED),
+        ([500] * 6, [520] * 6, (), Verdict.PASSED),
+        ([0] * 6, [0, 500, 0, 500, 500, 0], (), Verdict.INCONCLUSIVE),
+        ([0] * 10, [0, 500, 0, *[500] * 7], (), Verdict.REGRESSED),
+    ],
+)
+def test_a_candidate_that_surely_fails_more_requests_is_worse(
+    before: list[int], after: list[int], limits: tuple[str, ...], expected: Verdict
+) -> None:
+    thresholds = parse_thresholds(("throughput:10%", *limits))
+    findings = verdict.replay(thresholds, failing("a", before), failing("b", after), "measure", in_looks=True)
+    assert verdict.overall(findings) == expected and findings[0].verdict == Verdict.PASSED
+
+
+def test_a_lost_compare_and_swap_is_no_failure() -> None:
+    sides = failing("a", [0] * 6), failing("b", [500] * 6, "COMPARE_FAILED")
+    assert verdict.overall(verdict.replay(parse_thresholds(("p50:5%",)), *sides, "measure", True)) == Verdict.PASSED
+
+
+@pytest.mark.parametrize(
+    ("limits", "rates", "remedy"),
+    [
+        (("throughput:5%", "p99:5%"), [500, 700, 600, 800, 550, 750], "make 8 pairs or more"),
+        (("throughput:5%",), [700, 1300, 800, 1200, 900, 1100], "allow a larger loss"),
+        (("throughput:5%",), [700, 1300], "make 6 pairs or more"),
+        (("recovery:5%",), [1000] * 6, "remove recovery:5%"),
+    ],
+)
+def test_the_remedy_names_what_was_lacking(limits: tuple[str, ...], rates: list[int], remedy: str) -> None:
+    findings = verdict.replay(parse_thresholds(limits), side("a", [1000.0] * 6), side("b", rates), "measure", True)
+    assert remedy in verdict_text.remedy(findings, STORED)

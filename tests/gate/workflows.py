@@ -13,9 +13,10 @@ from kvbench.cache_folder import cache_folder
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "ci.md"
 GITHUB, GITLAB = (yaml.safe_load(text) for text in re.findall(r"^```yaml\n(.*?)^```", PAGE.read_text(), re.M | re.S))
 BIN = Path(sys.executable).parent
-STAND_INS = {"actions/checkout@v4", "actions/setup-python@v5", "actions/cache@v4", "actions/upload-artifact@v4"}
+STAND_INS = {"actions/checkout@v7", "actions/setup-python@v7", "actions/cache@v5", "actions/upload-artifact@v7"}
+RATE = 600
 SERVER = f"""#!/bin/sh
-exec {BIN}/kvbench serve --listen "127.0.0.1:$2" --data-dir "$4" --members MEMBERS
+exec {sys.executable} {Path(__file__).with_name("throttled_server.py")} "$2" SETTINGS
 """
 
 
@@ -24,15 +25,15 @@ def git(folder, *arguments):
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
 
-def repository(folder, members):
-    """A clone, with a change checked out, of a repository whose server is the built-in store with so many members."""
+def repository(folder, speed=1.0, fail_every=0):
+    """A clone with a change checked out, whose server has ``speed`` times the throughput and fails every n-th put."""
     origin = folder / "origin"
     origin.mkdir(parents=True)
     git(origin, "init", "-q", "-b", "main")
     (origin / "requirements.txt").write_text("# kvbench is there already\n")
     (origin / "server.in").write_text(SERVER)
-    for number, comment in ((1, "main"), (members, "change")):
-        make = f"server: # {comment}\n\tsed s/MEMBERS/{number}/ server.in > server\n\tchmod +x server\n"
+    for settings, comment in ((f"{RATE} 0", "main"), (f"{speed * RATE:.0f} {fail_every}", "change")):
+        make = f"server: # {comment}\n\tsed 's/SETTINGS/{settings}/' server.in > server\n\tchmod +x server\n"
         (origin / "Makefile").write_text(make)
         git(origin, "add", ".")
         git(origin, "commit", "-qm", comment)
@@ -79,10 +80,11 @@ class Job:
             if failed and step.get("if") != "${{ !cancelled() }}":
                 continue
             if "run" in step:
-                failed = failed or self.run(step["run"])
+                code = self.run(step["run"])
+                failed = failed or code
             else:
                 assert step["uses"] in STAND_INS
-                assert step["uses"] != "actions/upload-artifact@v4" or (self.clone / step["with"]["path"]).is_dir()
+                assert step["uses"] != "actions/upload-artifact@v7" or (self.clone / step["with"]["path"]).is_dir()
         return failed
 
     def gitlab(self):

@@ -47,7 +47,7 @@ class Browser:
             "--headless=new", "--remote-debugging-pipe", f"--user-data-dir={folder}", "--no-first-run", "--disable-gpu",
             "--disable-dev-shm-usage", "--hide-scrollbars", "--disable-background-networking", "--disable-sync",
             "--disable-component-update", "--disable-extensions", "--no-proxy-server",
-            "--host-resolver-rules=MAP * ~NOTFOUND",
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
         ]  # fmt: skip
         flags += ["--no-sandbox"] if os.geteuid() == 0 else []
         found = program()
@@ -95,8 +95,10 @@ class Browser:
             self.told.append(parameters["entry"]["text"])
         return answer
 
-    def show(self, path: Path, width: int, theme: str = "light", scripts: bool = True, medium: str = "screen") -> None:
-        """Open a file in a window of that width."""
+    def show(
+        self, path: Path | str, width: int, theme: str = "light", scripts: bool = True, medium: str = "screen"
+    ) -> None:
+        """Open a file or a URL in a window of that width."""
         self.call("Emulation.setScriptExecutionDisabled", value=not scripts)
         self.call(
             "Emulation.setDeviceMetricsOverride", width=width, height=900, deviceScaleFactor=1, mobile=width < 500
@@ -104,7 +106,7 @@ class Browser:
         self.call(
             "Emulation.setEmulatedMedia", media=medium, features=[{"name": "prefers-color-scheme", "value": theme}]
         )
-        self.call("Page.navigate", url=path.resolve().as_uri())
+        self.call("Page.navigate", url=path if isinstance(path, str) else path.resolve().as_uri())
         end = time.monotonic() + PATIENCE_S
         while self.ask("document.readyState") != "complete" or self.ask("location.href") == "about:blank":
             assert time.monotonic() < end, "the page does not load"

@@ -14,6 +14,7 @@ from PIL import Image
 from kvbench import report
 from tests.report import results
 from tests.report.browser import Browser, browser, program
+from tests.report.policies import POLICIES, served
 
 pytestmark = [
     pytest.mark.slow,
@@ -140,3 +141,15 @@ def test_charts_are_read_out_and_zoomed(window: Browser, page: Path) -> None:
     assert part == pytest.approx([0.25, 0.25], abs=0.02)
     window.ask('document.querySelector("button.whole").click()')
     assert window.ask(f"{plot}.viewBox.baseVal.x") == 0
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_charts_look_the_same_behind_a_security_policy(window: Browser, page: Path, policy: str) -> None:
+    paints = """[...document.querySelectorAll(".wide :is(path, circle, rect, text)")]
+        .map(each => getComputedStyle(each)).map(style => style.fill + style.stroke)"""
+    window.show(page, DESK)
+    expected = window.ask(paints)
+    with served(page, policy) as url:
+        window.show(url, DESK)
+    assert window.ask('document.querySelectorAll(".save, image").length') == 0
+    assert window.ask(paints) == expected and set(window.ask(FIGURES)) == {1}

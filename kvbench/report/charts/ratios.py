@@ -30,14 +30,13 @@ def ratios(view: ReportView) -> Forest | None:
             groups.append(Group(metric.title.partition(" (")[0], hint, tuple(rows)))
     if not groups:
         return None
-    known = next(row.ratio for group in groups for row in group.rows if row.ratio)
-    sure = ratio_text.how_sure(known)
+    sure = ratio_text.how_sure_of_all(row.ratio for group in groups for row in group.rows)
     first = view.targets[0]
     return Forest(
         "ratios",
         "How they compare",
         f"Ratios to {first.label}, for {subject.operation}: {sure}. A filled dot is a difference that is sure; a ring "
-        "is none, or one that too few pairs show.",
+        "is none, or one that these runs cannot confirm.",
         f"{first.letter} {first.label}",
         tuple(groups),
         legend(view),

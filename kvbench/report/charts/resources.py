@@ -1,11 +1,14 @@
 """What the servers paid: memory, CPU and disk over time, and memory by the number of keys."""
 
+import numpy as np
+
 from kvbench.report import series
 from kvbench.report.axes import LINEAR, TIME, Axis
 from kvbench.report.charts.elements import MIB, legend, of_runs, phase_spans, room_from_zero, trace, unnamed
+from kvbench.report.drawing import Floats
 from kvbench.report.figure import CLIENT, Entry, Figure, Panel, Trace
 from kvbench.report.marks import spans_of
-from kvbench.report.views import ReportView
+from kvbench.report.views import ReportView, RunView
 
 CPU = ("cpu_user_s", "cpu_system_s")
 CLIENT_DASH = (2.0, 2.0)
@@ -44,10 +47,21 @@ def resources(view: ReportView) -> Figure | None:
 def _client(view: ReportView) -> list[Trace]:
     """kvbench's CPU in all runs: whose they were matters less than that it was little."""
     runs = [run for target in view.targets for run in target.runs]
-    own = series.over_time(runs, lambda run: series.rate(run, series.client_of(run), CPU))
+    own = series.over_time(runs, _client_cores)
     if len(own.xs) == 0:
         return []
     return [Trace(own.xs, own.ys, CLIENT, "kvbench", own.low, own.high, CLIENT_DASH, has_letter=False)]
+
+
+def _client_cores(run: RunView) -> tuple[Floats, Floats]:
+    """(seconds, cores). Under alternating load the samples include the other side's turns, for which this run's clock
+    stands still; there it is the mean over the run's own turns.
+    """
+    if not run.artifact.context.takes_turns:
+        return series.rate(run, series.client_of(run), CPU)
+    phase = run.phases[-1]
+    cores = phase.result.cpu_ns / max(1, phase.result.duration_ns)
+    return phase.start_s + np.arange(phase.seconds) + 0.5, np.full(phase.seconds, cores)
 
 
 def memory_by_keys(view: ReportView) -> Figure | None:
