@@ -6,6 +6,7 @@ from pathlib import Path
 from kvbench.targets import builds, own
 from kvbench.targets.cache import Progress, silent
 from kvbench.targets.cluster import START_TIMEOUT_S, LocalCluster
+from kvbench.targets.commands import require_runnable
 from kvbench.targets.etcd import LocalEtcd
 from kvbench.targets.existing import ExistingCluster
 from kvbench.targets.found import GIVEN, KUBE_APISERVER, FoundServer, found_at, kube_version
@@ -59,7 +60,8 @@ def _control_plane(spec: TargetSpec, progress: Progress) -> FoundServer:
     if not spec.binary:
         return find_server(KUBERNETES, spec.version)
     built = builds.build(spec, progress)
-    path = built.folder / Path(spec.binary).expanduser()
+    path = built.folder / spec.binary
+    require_runnable(path)
     version = kube_version(path)
     if not version:
         raise TargetError(
@@ -88,7 +90,8 @@ def _api_server_for(scheduler: Path, version: str) -> Path:
 def _given(spec: TargetSpec, progress: Progress) -> FoundServer:
     """The server at the path that the user gave."""
     built = builds.build(spec, progress)
-    path = built.folder / Path(spec.binary).expanduser()
+    path = built.folder / spec.binary
+    require_runnable(path)
     server = found_at(spec.kind, path)
     if server is None:
         what = f"{'holds' if spec.store_kind.runs_on_jvm else 'is'} no {spec.store_kind.title} that says its version"

@@ -14,8 +14,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from kvbench.cache_folder import cache_folder
+from kvbench.store_kinds import store_kind
 from kvbench.targets import jars
 from kvbench.targets.cache import Progress, install_lock, installed_folder, silent, staging
+from kvbench.targets.commands import is_noexec
 from kvbench.targets.found import PROGRAMS, FoundServer, find_all, version_in
 from kvbench.targets.running import TargetError
 from kvbench.targets.settings import settings_table
@@ -75,14 +78,24 @@ def find_server(kind: str, version: str = "") -> FoundServer:
         exact = next((server for server in found if server.version == version), None)
         if exact is not None:
             return exact
+        _require_runnable_cache(kind)
         have = ", ".join(dict.fromkeys(server.version for server in found))
         raise TargetError(
             f"{kind} {version} is not on this machine ({f'found: {have}' if have else 'no version is'})",
             install_remedy(kind, version),
         )
     if not found:
+        _require_runnable_cache(kind)
         raise TargetError(f"{kind} is not on this machine", install_remedy(kind))
     return found[0]
+
+
+def _require_runnable_cache(kind: str) -> None:
+    if not store_kind(kind).runs_on_jvm and is_noexec(cache_folder()):
+        raise TargetError(
+            f"{kind} cannot be run from the cache folder {cache_folder()}: its file system is mounted noexec",
+            "set KVBENCH_CACHE to a folder on another file system",
+        )
 
 
 def install_remedy(kind: str, version: str = "") -> str:
@@ -110,6 +123,7 @@ def install(what: str, progress: Progress = silent) -> FoundServer:
     lines and a remedy.
     """
     kind, version = _parse(what)
+    _require_runnable_cache(kind)
     packaged = conda.available_versions(progress) if kind == "kubernetes" and not _in_cache(kind, version) else []
     if packaged and version not in packaged:
         if "@" in what:
