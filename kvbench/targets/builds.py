@@ -6,6 +6,7 @@ is built once for each process, however many runs it makes.
 
 import atexit
 import os
+import shutil
 import subprocess
 import time
 from dataclasses import dataclass
@@ -38,6 +39,8 @@ class Built:
     folder: Path
     commit: str = ""
     """Its full hash; empty: the files are those of the current folder."""
+    head: str = ""
+    """The current folder's commit when it was built, with "+changes" if its files differed; empty outside git."""
 
 
 _built: dict[tuple[Path, str, str], Built] = {}
@@ -50,11 +53,24 @@ def build(spec: TargetSpec, progress: Progress = silent) -> Built:
     here = Path.cwd()
     key = here, spec.commit, spec.build
     if key not in _built:
-        source = _check_out(spec.commit, here) if spec.commit else Built(here)
+        source = _check_out(spec.commit, here) if spec.commit else Built(here, head=_head(here) if spec.build else "")
         if spec.build:
             _make(spec.build, source, progress)
         _built[key] = source
     return _built[key]
+
+
+def built_commit(spec: TargetSpec) -> str:
+    """The commit that a target's server was built from; empty if kvbench did not build it."""
+    built = _built.get((Path.cwd(), spec.commit, spec.build)) if spec.commit or spec.build else None
+    return "" if built is None else built.commit or built.head
+
+
+def _head(folder: Path) -> str:
+    commit = shutil.which("git") and _git(folder, "rev-parse", "--verify", "--quiet", "HEAD")
+    if not commit:
+        return ""
+    return commit + ("+changes" if _git(folder, "status", "--porcelain", "--untracked-files=no") else "")
 
 
 def claim(program: Path, spec: TargetSpec) -> None:
