@@ -86,7 +86,7 @@ def failure_notes(comparison: Comparison, names: Sequence[str], phase: str) -> l
         failed, total = metrics.failures_of(side.of_phase(phase).values())
         if failed > FAILED_SHARE_NAMED * total:
             failing.append(f"{numbers.percent_of_few(failed / total)} on {name}")
-    return [f"Requests failed: {_listed(failing)}."] if failing else []
+    return [f"Requests failed: {listed(failing)}."] if failing else []
 
 
 def _of_valid(comparison: Comparison, called: Sequence[str], subject: Subject) -> Answer:
@@ -122,15 +122,15 @@ def _of_faults(comparison: Comparison, called: Sequence[str], subject: Subject) 
         (median(firsts[side.key].known("unavailable_s")), median(firsts[side.key].known("failed")), name)
         for side, name in zip(comparison.sides, called, strict=True)
     )
-    times = _listed([f"{numbers.duration(1e9 * seconds)} on {name}" for seconds, _, name in costs])
-    losses = _listed([f"{failed:,.0f}" for _, failed, _ in costs])
+    times = listed([f"{numbers.duration(1e9 * seconds)} on {name}" for seconds, _, name in costs])
+    losses = listed([f"{failed:,.0f}" for _, failed, _ in costs])
     runs = max(len(met.costs) for met in firsts.values())
     sure = f"Medians of {runs} runs." if runs > 1 else "One run: another may differ."
     title = next(iter(firsts.values())).title
     said = f"After “{title}” no {subject.operation} succeeded for {times}; {losses} failed."
     early = [(name, _begun_before(side, subject)) for side, name in zip(comparison.sides, called, strict=True)]
     before = [f"{numbers.duration(1e9 * seconds)} on {name}" for name, seconds in early if seconds > EARLY_S]
-    doubt = [f"It had begun before the fault, by {_listed(before)}: something else was the cause."] if before else []
+    doubt = [f"It had begun before the fault, by {listed(before)}: something else was the cause."] if before else []
     return Answer(" ".join([said, *doubt, *_limits(comparison, called, [subject.phase])]), sure)
 
 
@@ -149,8 +149,8 @@ def of_curves(comparison: Comparison, called: Sequence[str]) -> Answer | None:
         return None
     turning = [f"{rate:,.0f} requests/s for {name}" for name, phase, rate in known if phase]
     others = [f"{rate:,.0f} requests/s for {name}" for name, phase, rate in known if not phase]
-    said = [f"Response time turns up beyond {_listed(turning)}."] if turning else []
-    said += [f"No knee was seen up to {_listed(others)}."] if others else []
+    said = [f"Response time turns up beyond {listed(turning)}."] if turning else []
+    said += [f"No knee was seen up to {listed(others)}."] if others else []
     return Answer(" ".join(said), "A knee is where throughput over response time is highest.")
 
 
@@ -180,8 +180,8 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
     did = "placed the most pods" if subject.operation == POD else f"answered the most {subject.operation} requests"
     said = []
     if behind or not level:
-        leaders = _listed([best.name, *(each.name for each, _ in level)])
-        figures = _listed([_shown(each, subject) for each in (best, *(each for each, _ in level))])
+        leaders = listed([best.name, *(each.name for each, _ in level)])
+        figures = listed([_shown(each, subject) for each in (best, *(each for each, _ in level))])
         said.append(
             f"{leaders} {did}: {figures} per second"
             if rated
@@ -192,9 +192,9 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
             f"{ratio_text.times(ratio.estimate)} {than} {each.name}{ratio_text.interval(ratio)}"
             for each, ratio in _named(behind)
         ]
-        said = [f"{said[0]}, {_listed(clauses)}." if clauses else f"{said[0]}."]
+        said = [f"{said[0]}, {listed(clauses)}." if clauses else f"{said[0]}."]
     if level:
-        names = _listed([best.name, *(each.name for each, _ in level)])
+        names = listed([best.name, *(each.name for each, _ in level)])
         missed = max(ratio.interval.detectable for _, ratio in level if ratio.interval)
         one = f"of {ceil(100 * missed)} %" if missed < 1 else f"by a factor of {numbers.significant(1 + missed, 2)}"
         called = "pods" if subject.operation == POD else f"{subject.operation} requests"
@@ -228,9 +228,9 @@ def _limits(comparison: Comparison, called: Sequence[str], phases: Sequence[str]
         if any(run["verdict"] == "generator-bound" for phase in phases for run in side.of_phase(phase).values())
     ]
     when = " in some phases" if len(phases) > 1 else ""
-    return [f"kvbench itself was the limit of {_listed(limited)}{when}: the store may do more."] if limited else []
+    return [f"kvbench itself was the limit of {listed(limited)}{when}: the store may do more."] if limited else []
 
 
-def _listed(parts: Sequence[str]) -> str:
+def listed(parts: Sequence[str], conjunction: str = "and") -> str:
     """ "a, b and c"."""
-    return " and ".join(filter(None, (", ".join(parts[:-1]), parts[-1]))) if parts else ""
+    return f" {conjunction} ".join(filter(None, (", ".join(parts[:-1]), parts[-1]))) if parts else ""

@@ -1,9 +1,10 @@
-"""A study's answer in one sentence, which claims no more than was measured."""
+"""A study's answer in plain sentences, which claim no more than was measured."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from kvbench.compare import numbers, ratio_text
-from kvbench.compare.answer import of_curves
+from kvbench.compare.answer import failure_notes, listed, of_curves
+from kvbench.compare.fault_costs import FAULTS
 from kvbench.compare.metrics import Metric
 from kvbench.compare.pairs import LEVEL, Ratio
 from kvbench.config.study import MainFigure
@@ -11,10 +12,10 @@ from kvbench.config.study_keys import LOAD_CURVE
 from kvbench.study.findings import PREPOSITIONS, Findings, Group, Reading
 from kvbench.study.plan import QUICK
 
-OF = {**PREPOSITIONS, "targets": "of"}
 PAIRS_MIN = 5
 """For an interval."""
-NO_DIFFERENCE = "no difference seen"
+FACTOR_MIN = 2.0
+"""From this ratio on, a change is given as a factor instead of a percentage."""
 
 
 def called(metric: Metric, operation: str) -> str:
@@ -27,8 +28,11 @@ def answer(findings: Findings) -> str:
     main = findings.plan.study.main
     if main is None:
         raise ValueError("a study of pairs of the same target has a table and no sentence")
-    said = knees(findings) or _of_figure(findings, main)
-    return f"{QUICK[0].upper()}{QUICK[1:]}. {said}" if findings.plan.is_quick else said
+    text = knees(findings) or _of_figure(findings, main)
+    if main.metric not in FAULTS:
+        names = [side.name for side in findings.everything.sides]
+        text = " ".join([text, *failure_notes(findings.everything, names, findings.phase)])
+    return f"{QUICK[0].upper()}{QUICK[1:]}. {text}" if findings.plan.is_quick else text
 
 
 def knees(findings: Findings) -> str:
@@ -44,12 +48,11 @@ def _of_figure(findings: Findings, main: MainFigure) -> str:
     ratios = [reading.compared.ratio for _, own in readings for reading in own if reading.compared is not None]
     known = [ratio for ratio in ratios if ratio is not None]
     sure = known and len(known) == len(ratios) and all(ratio.interval is not None for ratio in known)
-    said = _ratios(findings, readings, main.compare) if sure else _medians(findings, readings, main.metric)
-    return f"{said[0].upper()}{said[1:]}"
+    text = _ratios(findings, readings, main.compare) if sure else _medians(findings, readings, main)
+    return f"{text[0].upper()}{text[1:]}"
 
 
 def _ratios(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]], compare: str) -> str:
-    """ "Throughput with snapshots off, against snapshots on: 1.31 times on zookeeper (1.20 to 1.43), ..." """
     metric = readings[0][1][0].metric
     reference = readings[0][1][0].side.name
     by_side: dict[str, list[tuple[str, Ratio]]] = {}
@@ -57,48 +60,57 @@ def _ratios(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]],
         for reading in own:
             if reading.compared is not None and reading.compared.ratio is not None:
                 by_side.setdefault(reading.side.name, []).append((group.place, reading.compared.ratio))
-    against = f", against {reference}"
-    clauses = [
-        f"{OF[compare]} {name}{'' if place else against}: {_each_place(places)}"
-        for place, (name, places) in enumerate(by_side.items())
-    ]
-    return f"{called(metric, findings.operation)} {'; '.join(clauses)}."
+    return comparison_text(called(metric, findings.operation), PREPOSITIONS[compare], reference, by_side)
 
 
-def _each_place(places: Sequence[tuple[str, Ratio]]) -> str:
-    """The differences that are sure, then the places without one."""
-    sure = [
-        f"{ratio_text.times(ratio.estimate)} times{_before(place)}{ratio_text.interval(ratio)}"
-        for place, ratio in places
-        if ratio.interval is not None and ratio.interval.shows_difference
-    ]
-    unsure = [
-        f"{_before(place)}{ratio_text.interval(ratio)[:-1]} times)"
-        for place, ratio in places
-        if ratio.interval is not None and not ratio.interval.shows_difference
-    ]
-    if unsure:
-        sure.append(f"{NO_DIFFERENCE}{' or'.join(filter(None, (','.join(unsure[:-1]), unsure[-1])))}")
-    return ", ".join(sure)
+def comparison_text(
+    figure: str, preposition: str, reference: str, by_side: Mapping[str, Sequence[tuple[str, Ratio]]]
+) -> str:
+    """ "Compared with fsync, throughput with no fsync is 21 % higher on raft; no difference was seen on etcd."
+
+    ``by_side``: each side's (place, ratio to the reference). The intervals are left to the table.
+    """
+    sentences: list[str] = []
+    unchanged = []
+    for name, places in by_side.items():
+        sure = {place: ratio.estimate for place, ratio in places if ratio.interval and ratio.interval.shows_difference}
+        if not sure:
+            unchanged.append(name)
+            continue
+        side = f"{preposition} {name}"
+        subject = f"{side[0].upper()}{side[1:]} it" if sentences else f"Compared with {reference}, {figure} {side}"
+        changes = listed([f"{_change(ratio)} {place}".rstrip() for place, ratio in sure.items()])
+        elsewhere = listed([place for place, _ in places if place not in sure], "or")
+        sentences.append(f"{subject} is {changes}{f'; no difference was seen {elsewhere}' if elsewhere else ''}.")
+    if unchanged:
+        sentences.append(f"No difference in {figure} was seen between {reference} and {listed(unchanged, 'or')}.")
+    return " ".join(sentences)
 
 
-def _before(place: str) -> str:
-    return f" {place}" if place else ""
+def _change(ratio: float) -> str:
+    if ratio >= FACTOR_MIN:
+        return f"{ratio_text.times(ratio)} times as high"
+    if ratio < 0.1:
+        return f"lower by a factor of {numbers.significant(1 / ratio, 2)}"
+    return f"{numbers.percent_of_few(abs(ratio - 1))} {'higher' if ratio > 1 else 'lower'}"
 
 
-def _medians(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]], metric: Metric) -> str:
+def _medians(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]], main: MainFigure) -> str:
     """The figures themselves, where nothing can be said of their ratios."""
-    shown = []
-    for group, own in readings:
-        known = [f"{each.side.name} {metric.shown(each.figure.median)}" for each in own if each.figure is not None]
-        if known:
-            shown.append(f"{group.place + ': ' if group.place else ''}{', '.join(known)}")
+    metric, unit = main.metric, main.metric.unit(findings.operation)
+    shown = [
+        f"{metric.shown(each.figure.median)}{unit} {PREPOSITIONS[main.compare]} {each.side.name} {group.place}".rstrip()
+        for group, own in readings
+        for each in own
+        if each.figure is not None
+    ]
     runs = min((reading.figure.runs for _, own in readings for reading in own if reading.figure), default=0)
     if not shown:
         return f"{called(metric, findings.operation)} is not known of any run."
+    values = f"{called(metric, findings.operation)} is {listed(shown)}"
     if sum(len(own) for _, own in readings) == 1:
-        return f"{metric.titled(findings.operation)}: {shown[0]}, the median of {runs} run{'s' if runs > 1 else ''}."
-    return f"{metric.titled(findings.operation)}: {'; '.join(shown)}. {_why_no_ratio(readings, runs)}."
+        return f"{values}, the median of {runs} run{'s' if runs > 1 else ''}."
+    return f"{values}. {_why_no_ratio(readings, runs)}."
 
 
 def _why_no_ratio(readings: Sequence[tuple[Group, list[Reading]]], runs: int) -> str:

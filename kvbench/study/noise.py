@@ -90,14 +90,14 @@ def _percent(share: float) -> str:
 def answer(found: Sequence[Noise]) -> str:
     """What a gate of throughput is worth here, at the smallest limit."""
     chosen = [each for each in found if each.metric is THROUGHPUT and each.limit == LIMITS[0]]
-    shown = [
-        f"on {each.target} it calls {_percent(each.false_alarms)} of equal servers regressed, and finds a loss of"
-        f" {100 * each.limit:.0f} % in {_percent(each.found)} and of {200 * each.limit:.0f} % in"
-        f" {_percent(each.found_twice)} of all gates"
-        for each in chosen
-    ]
+    if not chosen:
+        return "No pair has a throughput."
+    limit = 100 * LIMITS[0]
     return (
-        f"With --fail throughput:{100 * LIMITS[0]:.0f}%, {'; '.join(shown)}." if shown else "No pair has a throughput."
+        f"A gate with --fail throughput:{limit:.0f}% raises a false alarm in at most"
+        f" {_percent(max(each.false_alarms for each in chosen))} of cases. It finds a {limit:.0f} % loss in at least"
+        f" {_percent(min(each.found for each in chosen))} of cases, and a {2 * limit:.0f} % loss in"
+        f" {_percent(min(each.found_twice for each in chosen))}."
     )
 
 

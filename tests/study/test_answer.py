@@ -30,32 +30,35 @@ def said(findings: Findings, *rates: tuple[float, ...], places: tuple[str, ...] 
     """The answer if the groups had these sides, of which the first is the reference."""
     names = ("etcd", "zookeeper", "raft")
     sides = tuple(side(name, each) for name, each in zip(names, rates, strict=False))
+    for run in (run for each in sides for run in each.runs):
+        run["operations"]["put"]["errors"] = {}
     groups = tuple(Group(place, Comparison(sides), findings.plan.cells[:1] * len(sides)) for place in places)
     return answer(Findings(findings.plan, "measure", "put", groups, Comparison(sides), (), (), ()))
 
 
-def test_a_difference_that_is_sure_is_said_with_its_interval(findings: Findings) -> None:
-    twice = tuple(2 * rate for rate in STEADY)
-    assert said(findings, STEADY, twice) == "Throughput of zookeeper, against etcd: 2.00 times (2.00 to 2.00)."
+def test_a_difference_that_is_sure_is_a_plain_sentence(findings: Findings) -> None:
+    faster = tuple(2.5 * rate for rate in STEADY)
+    assert said(findings, STEADY, faster) == "Compared with etcd, throughput on zookeeper is 2.50 times as high."
 
 
 def test_one_that_is_not_sure_is_none(findings: Findings) -> None:
     scattered = (90, 112, 104, 97, 101)
     found = said(findings, STEADY, scattered, tuple(3 * rate for rate in STEADY))
-    assert found.startswith("Throughput of zookeeper, against etcd: no difference seen (0.9")
-    assert found.endswith("; of raft: 3.00 times (3.00 to 3.00).")
+    assert found.startswith("Compared with etcd, throughput on raft is 3.00 times as high.")
+    assert found.endswith("No difference in throughput was seen between etcd and zookeeper.")
 
 
 def test_places_are_told_apart(findings: Findings) -> None:
     half = tuple(rate / 2 for rate in STEADY)
     found = said(findings, STEADY, half, places=("with fsync", "with no fsync"))
-    assert found.endswith("0.50 times with fsync (0.50 to 0.50), 0.50 times with no fsync (0.50 to 0.50).")
+    assert found.endswith("is 50 % lower with fsync and 50 % lower with no fsync.")
 
 
 def test_few_runs_give_figures_and_no_claim(findings: Findings) -> None:
     found = said(findings, (100.0,), (200.0,))
     assert found == (
-        "Throughput (requests / s): etcd 100, zookeeper 200. One run each is too few to say how sure a difference is."
+        "Throughput is 100 requests/s on etcd and 200 requests/s on zookeeper."
+        " One run each is too few to say how sure a difference is."
     )
 
 
@@ -72,7 +75,8 @@ def test_the_same_figures_everywhere(findings: Findings, tmp_path: Path) -> None
     # What others published stands beside it, as text.
     assert "=A|B: 9/s" in page and "=A\\|B" in markdown
     document = documents.as_document(findings, tmp_path)
-    assert document["answer"] in page and document["figures"][1]["median"] == float(rows[1]["median"])
+    assert document["answer"] in page.replace("\N{NO-BREAK SPACE}", " ")
+    assert "Requests failed: 0.2" in document["answer"] and document["figures"][1]["median"] == float(rows[1]["median"])
 
 
 def test_a_load_curve_is_answered_by_the_load_that_each_store_carries(tmp_path: Path) -> None:
@@ -123,3 +127,11 @@ def test_the_answer_in_a_readme_replaces_the_last_one_and_nothing_else(tmp_path:
         page.write_text("# Mine\n")
         with pytest.raises(ArtifactError, match="has no place for the answer"):
             readme.update(found, folder.path)
+
+
+def test_a_damaged_run_is_left_out_and_named(tmp_path: Path) -> None:
+    with stored.write(tmp_path, replicates=2) as folder:
+        assert folder.made == 4
+        (folder.path / "r02-etcd" / "intervals.parquet").write_text("")
+        found = find(folder)
+    assert folder.made == len(found.runs) == 3 and found.gaps[1].startswith("r02-etcd does not count: cannot read")
