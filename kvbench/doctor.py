@@ -16,7 +16,7 @@ from pathlib import Path
 import psutil
 
 from kvbench.cache_folder import cache_folder
-from kvbench.measure import cgroups, machine
+from kvbench.measure import cgroups, etcd_hardware, machine
 from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets.found import find_all
 from kvbench.targets.jars import find_java
@@ -38,6 +38,8 @@ SYNC_BYTES = 2300
 """An append of a store's log under load."""
 SYNC_COUNT, SYNC_SECONDS = 300, 2.0
 SYNC_TOO_FAST_US, SYNC_SLOW_US, SYNC_BAD_US = 15.0, 5_000.0, 50_000.0
+ETCD_FITNESS = "good enough for etcd"
+ETCD_SYNC_COUNT, ETCD_SYNC_SECONDS = 2000, 3.0
 LAG_WAKES, LAG_PERIOD_S = 500, 0.0005
 LAG_WARN_US, LAG_BAD_US = 500.0, 5_000.0
 PR_SET_TIMERSLACK, PR_GET_TIMERSLACK = 29, 30
@@ -65,7 +67,7 @@ def examine(results: Path) -> list[Finding]:
     places = [("results", place)] + ([("temporary", temporary)] if temporary != place else [])
     for name, folder in places:
         found += [file_system(name, folder), free_disk(name, folder), sync_time(name, folder)]
-    return [*found, *servers(), java(), build_tools(), compiled_kernels()]
+    return [*found, *servers(), java(), build_tools(), compiled_kernels(), fit_for_etcd(place)]
 
 
 def existing_parent(folder: Path) -> Path:
@@ -242,6 +244,38 @@ def sync_time(name: str, folder: Path) -> Finding:
     if p99 > SYNC_SLOW_US:
         return Finding(title, WARN, seen, "slow: use an SSD, and see that nothing else writes to it")
     return Finding(title, OK, seen)
+
+
+def fit_for_etcd(folder: Path) -> Finding:
+    """Whether this machine, with its data in ``folder``, meets etcd's recommendations."""
+    other_disk = "give a folder on the disk meant for etcd: --results FOLDER"
+    try:
+        times_us = measure_sync(folder, ETCD_SYNC_COUNT, ETCD_SYNC_SECONDS)
+    except OSError as error:
+        return Finding(ETCD_FITNESS, WARN, f"Unknown: cannot write to {folder} ({error.strerror}).", other_disk)
+    if machine.file_system(folder).kind in MEMORY_FILE_SYSTEMS or quantile(times_us, 0.5) < SYNC_TOO_FAST_US:
+        return Finding(ETCD_FITNESS, WARN, f"Unknown: syncs in {folder} are too fast to reach a disk.", other_disk)
+    count = len(os.sched_getaffinity(0))
+    return etcd_verdict(times_us, min(count, cgroups.limits().cores or count), machine.memory().total_bytes)
+
+
+def etcd_verdict(times_us: Sequence[float], core_count: float, memory_bytes: int) -> Finding:
+    """The same, from measured sync times."""
+    p99_ms, limit_ms = quantile(times_us, 0.99) / 1e3, etcd_hardware.SYNC_P99_MS_MAX
+    present = etcd_hardware.Hardware(core_count, memory_bytes / 1e9, 1e6 * len(times_us) / sum(times_us))
+    disk = (
+        f"fdatasync p99 is {p99_ms:,.2f} ms over {len(times_us):,} writes (etcd needs under {limit_ms:g} ms), at"
+        f" {present.syncs_s:,.0f} syncs/s (it needs {etcd_hardware.SYNCS_S_MIN}, or {etcd_hardware.SYNCS_S_HEAVY}"
+        " under heavy load)."
+    )
+    if p99_ms >= limit_ms or present.syncs_s < etcd_hardware.SYNCS_S_MIN:
+        return Finding(ETCD_FITNESS, BAD, f"No: {disk}", "give etcd an SSD that nothing else writes to")
+    met, lacking = etcd_hardware.largest_size(present)
+    has = f"{core_count:g} core{'' if core_count == 1 else 's'} and {present.memory_gb:.1f} GB of memory"
+    if not met:
+        return Finding(ETCD_FITNESS, WARN, f"For development only: it has {has}. {disk}", lacking)
+    sizing = f"With {has}, it matches etcd's example size {'; '.join(filter(None, (met, lacking)))}."
+    return Finding(ETCD_FITNESS, OK, f"Yes: {disk} {sizing}")
 
 
 def measure_sync(folder: Path, count: int = SYNC_COUNT, seconds: float = SYNC_SECONDS) -> list[float]:

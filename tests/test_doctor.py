@@ -97,3 +97,18 @@ def test_the_table_names_every_line(tmp_path: Path, capsys: pytest.CaptureFixtur
     assert main(["doctor", "--results", str(tmp_path)]) == 0
     shown = capsys.readouterr().out
     assert "results fdatasync" in shown and "wake-up lag" in shown
+
+
+@pytest.mark.parametrize(
+    ("times_us", "cores", "state", "text"),
+    [
+        ([500.0] * 100, 4, OK, "medium (250 Kubernetes nodes, 1,000 requests/s); a large cluster needs 8 cores."),
+        ([4000.0] * 100, 16, OK, "a large cluster needs 500 syncs/s."),
+        ([500.0] * 100, 16, OK, "very large (3,000 Kubernetes nodes)."),
+        ([500.0] * 98 + [12_000.0] * 2, 16, BAD, "No: fdatasync p99 is 12.00 ms"),
+        ([500.0] * 100, 1, WARN, "For development only"),
+    ],
+)
+def test_whether_a_machine_is_good_enough_for_etcd(times_us: list[float], cores: int, state: str, text: str) -> None:
+    finding = doctor.etcd_verdict(times_us, cores, 64 << 30)
+    assert finding.state == state and text in finding.seen

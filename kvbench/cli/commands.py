@@ -461,9 +461,12 @@ def snapshot_restore(file: Path, members: str, member: int | None, **options: ob
 @kvbench.command(short_help="Is this machine fit to measure on?")
 @click.option("--json", "as_json", is_flag=True, help="As JSON.")
 @click.option("--results", type=UserPath(), default=Path("results"), show_default=True,
-              help="The folder that results will go to.")  # fmt: skip
+              help="A folder on the disk to test: where results or etcd's data will go.")  # fmt: skip
 def doctor(as_json: bool, results: Path) -> None:
-    """Is this machine fit to measure on? Each line says ok, warn or bad, and the remedy. The exit code is 0."""
+    """Is this machine fit to measure on? Each line says ok, warn or bad, and the remedy. The exit code is 0.
+
+    The last line says whether the machine is good enough for etcd, and for what size of cluster.
+    """
     from kvbench.cli.examining import doctor_command
 
     doctor_command(as_json, results)

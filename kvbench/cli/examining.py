@@ -22,8 +22,12 @@ def doctor_command(as_json: bool, results: Path) -> None:
     table = Table(box=box.SIMPLE_HEAD)
     for column in ("", "what", "seen", "remedy"):
         table.add_column(column)
-    for finding in found:
+    *rows, etcd = found
+    for finding in rows:
         table.add_row(
             Text(finding.state, COLOURS[finding.state]), Text(finding.name), Text(finding.seen), Text(finding.remedy)
         )
     consoles.stdout().print(table)
+    consoles.stdout().print(Text.assemble((f"Is this machine {etcd.name}? ", "bold"), etcd.seen))
+    if etcd.remedy:
+        consoles.stdout().print(Text(f"Remedy: {etcd.remedy}."))
