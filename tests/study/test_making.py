@@ -73,7 +73,7 @@ def test_a_killed_study_goes_on_where_it_was(
     after = started(folder)
     assert len(after) == 4 and before.items() <= after.items()
     found = json.loads(said.out)
-    assert found["answer"].startswith("Throughput (requests / s): fsync ") and found["warnings"]
+    assert found["answer"].startswith("Throughput is ") and " with fsync " in found["answer"] and found["warnings"]
     assert [figure["runs"] for figure in found["figures"]] == [2] * len(found["figures"])
     assert len(read_result(folder).summary["runs"]) == 4 and main(["compare", str(folder)]) == ExitCode.OK
 

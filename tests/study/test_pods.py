@@ -114,7 +114,9 @@ def test_engines_in_memory(
     folder = tmp_path / "out"
     assert main(["study", str(tmp_path / "study.toml"), "--out", str(folder), "--json"]) == ExitCode.OK
     found = json.loads(capsys.readouterr().out)
-    assert found["answer"].startswith("Throughput ") and "against rescan" in found["answer"]
+    assert found["answer"].startswith(
+        ("Compared with rescan, throughput ", "No difference in throughput was seen between rescan ")
+    )
     figures = {(each["variant"], each["figure"]): each for each in found["figures"]}
     assert figures["kvbench", "throughput"]["pairs"] == 5 and figures["rescan", "decision"]["median"] > 0
     page = (folder / "study.md").read_text()
