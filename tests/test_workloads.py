@@ -11,6 +11,7 @@ NAMES = (
     "cas-contention", "get", "kills", "leader-killed", "leader-stopped", "lease-churn", "load-ramp", "member-paused",
     "mixed", "paced", "put", "put-2m", "put-2m-256b-keys", "smoke", "watch-fanout", "ycsb-a", "ycsb-b",
     "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f",
+    "partition", "leader-cut-off", "disk-slow", "disk-full", "flood",
 )  # fmt: skip
 
 

@@ -24,6 +24,7 @@ def faults_of(result: PhaseResult, events: Sequence[Event], timeline: Timeline |
     if not began or timeline is None:
         return []
     ended = {event["fault"]: event["t_ns"] for event in events if event.get("kind") == schema.FAULT_FINISHED}
+    outcomes = {event["fault"]: {"outcome": event["outcome"]} for event in events if _has_outcome(event)}
     load_ns = result.load_ns or result.duration_ns
     starts = [_start_ns(event, result) for event in began]
     found = []
@@ -41,10 +42,13 @@ def faults_of(result: PhaseResult, events: Sequence[Event], timeline: Timeline |
                 span.undone_ns is None or span.undone_ns > span.limit_ns
             )  # fmt: skip
             overlapped_by = str(began[place + 1]["what"]) if is_cut else None
-            found.append(
-                {**_entry(event, span, starts[0], result, timeline), "overlapped_by": overlapped_by}
-            )
+            entry = _entry(event, span, starts[0], result, timeline) | {"overlapped_by": overlapped_by}
+            found.append(entry | outcomes.get(event.get("fault"), {}))
     return found
+
+
+def _has_outcome(event: Event) -> bool:
+    return event.get("kind") == schema.FAULT_FINISHED and "outcome" in event
 
 
 def _begins(event: Event) -> bool:
@@ -80,6 +84,7 @@ def _entry(event: Event, span: Span, first_ns: int, result: PhaseResult, timelin
         "at_s": (int(event["t_ns"]) - result.start_ns) / SECOND_NS,
         "until_s": None if span.undone_ns is None else span.undone_ns / SECOND_NS,
         "operations": operations,
+        **({"helper_cores": event["helper_cores"]} if "helper_cores" in event else {}),
     }
 
 

@@ -9,12 +9,13 @@ import numpy as np
 from kvbench.compare import numbers
 from kvbench.compare.comparison import Comparison, Side
 from kvbench.compare.metrics import Metric, Run
-from kvbench.stats.outages import STEP_NS
+from kvbench.stats.outages import BACK_SHARE, STEP_NS
 
 WRITES = ("put", "insert", "delete", "cas", "txn", "read_modify_write")
 READS = ("get", "get_serializable", "range")
 USUAL_MAX = 2.0
 """A time without success that is not so many times as long as those before the fault may not be the fault's."""
+OWN_CLIENTS_LONGER_S = 2.0
 OVERLAPPED = "until the next fault, which began before this one was undone"
 Cost = Mapping[str, Any]
 """What a fault cost one operation, as in a summary."""
@@ -61,6 +62,8 @@ class Met:
     """One for each run; of a fault that happens again and again, one for each time."""
     is_overlapped: bool = False
     """Whether another fault began, in any run, before this one was undone."""
+    outcomes: tuple[str, ...] = ()
+    """What the fault observed, each time that it says so."""
 
     def known(self, key: str) -> list[float]:
         """A figure of the runs that have it."""
@@ -77,10 +80,11 @@ def met(comparison: Comparison, phase: str) -> Iterator[Met]:
                 alike.setdefault(key, []).append(fault)
         for same in alike.values():
             is_overlapped = any(fault.get("overlapped_by") for fault in same)
+            outcomes = tuple(str(fault["outcome"]) for fault in same if "outcome" in fault)
             title = str(same[0]["title"]) + (f" {len(same):,} times" if same[0].get("repeated") else "")
             for operation in dict.fromkeys(name for fault in same for name in fault["operations"]):
                 costs = tuple(fault["operations"][operation] for fault in same if operation in fault["operations"])
-                yield Met(side, title, operation, costs, is_overlapped)
+                yield Met(side, title, operation, costs, is_overlapped, outcomes)
 
 
 def _unavailable_s(fault: Mapping[str, Any]) -> float:
@@ -118,9 +122,32 @@ def sentences(comparison: Comparison) -> list[str]:
             overlapped = OVERLAPPED if each.is_overlapped else ""
             beside = [_usual(each), overlapped, str(each.side.runs[0]["target"].get("timeouts") or "")]
             noted = "; ".join(filter(None, beside))
-            said = f"{_without(each)} without {called(each.operation, operations)}, {_failed(each)}{_lost(each.side)}"
+            said = f"{_without(each)} without {called(each.operation, operations)}{_own_clients(each)}"
+            said += f", {_failed(each)}{_late(each)}{_lost(each.side)}{_outcome(each)}"
             found.append(f"{each.side.name}, {each.title}: {said}" + (f" ({noted})" if noted else ""))
     return found
+
+
+def _own_clients(each: Met) -> str:
+    """The outage of the broken members' own clients, if it was much longer than the cluster's."""
+    own = [cost["clients_of_lost"]["unavailable_s"] for cost in each.costs if cost.get("clients_of_lost")]
+    if not own or np.median(own) < np.median(each.known("unavailable_s")) + OWN_CLIENTS_LONGER_S:
+        return ""
+    return f" ({numbers.duration(1e9 * float(np.median(own)))} for its own clients)"
+
+
+def _late(each: Met) -> str:
+    """Without this, a fault that only slows requests down would sound harmless."""
+    shares = each.known("goodput_share")
+    if any(each.known("failed")) or not shares or np.median(shares) >= BACK_SHARE:
+        return ""
+    return f" but only {100 * np.median(shares):.0f} % were answered in time"
+
+
+def _outcome(each: Met) -> str:
+    if not each.outcomes:
+        return ""
+    return f"; {'the first time, ' if len(set(each.outcomes)) > 1 else ''}{each.outcomes[0]}"
 
 
 def _lost(side: Side) -> str:
@@ -168,7 +195,19 @@ def _failed(each: Met) -> str:
 def rules(comparison: Comparison) -> list[str]:
     """How clients behaved, which decides half of what they saw. The same for all sides."""
     said = [run["client_rules"] for side in comparison.sides for run in side.runs if run.get("client_rules")]
-    return [_rules(said[0])] if said else []
+    return [_rules(said[0]), *_overheads(comparison)] if said else []
+
+
+def _overheads(comparison: Comparison) -> Iterator[str]:
+    """The CPU that the relay and the disk supervisor used before the first fault."""
+    by_helper: dict[str, dict[str, list[float]]] = {}
+    for side in comparison.sides:
+        for fault in (run["faults"][0] for run in side.runs if run.get("faults")):
+            for helper, cores in fault.get("helper_cores", {}).items():
+                by_helper.setdefault(helper, {}).setdefault(side.name, []).append(cores)
+    for helper, sides in by_helper.items():
+        shares = ", ".join(f"{100 * np.median(cores):.1f} % of a core for {name}" for name, cores in sides.items())
+        yield f"overhead: kvbench's {helper} used {shares}"
 
 
 def _rules(rule: Mapping[str, Any]) -> str:

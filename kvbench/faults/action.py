@@ -75,6 +75,11 @@ class Action(ABC):
         """Its TOML keys."""
         return {each.name: each.metadata["option"] for each in fields(cls)}
 
+    @property
+    def intercepts(self) -> frozenset[str]:
+        """What the cluster must have been started with for it: some of ``targets.intercept.INTERCEPTS``."""
+        return frozenset()
+
     @abstractmethod
     def title(self, subject: str) -> str:
         """Its label in sentences and charts. ``subject`` is "leader", "leader m2", "all members" or the like."""

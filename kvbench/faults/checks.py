@@ -4,12 +4,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from kvbench.faults.action import FOLLOWER, MEMBER, Resource
+from kvbench.faults.action import FOLLOWER, MEMBER
 from kvbench.faults.actions.membership import AddMember, MembershipChange
 from kvbench.faults.actions.upgrade import Upgrade, server_after
 from kvbench.faults.plan import Fault
 from kvbench.maintenance.version_paths import oldest_start
 from kvbench.store_kinds import EXTERNAL_STORES
+from kvbench.targets.intercept import DISK
+from kvbench.targets.intercept.disk import why_not_supervised
 from kvbench.targets.spec import KUBERNETES, TargetSpec
 
 
@@ -42,11 +44,18 @@ def fit(faults: Sequence[Fault], spec: TargetSpec) -> Fitted:
             left_out.append(f"left out: {reason}")
         else:
             return Fitted(spec, (*kept, fault), left_out)  # ``why_not`` refuses this.
-    return Fitted(spec, tuple(kept), left_out)
+    return Fitted(intercepting(kept, spec), tuple(kept), left_out)
+
+
+def intercepting(faults: Sequence[Fault], spec: TargetSpec) -> TargetSpec:
+    """The target with the relay and the disk supervisor that these faults need."""
+    return replace(spec, intercept=spec.intercept.union(*(fault.action.intercepts for fault in faults)))
 
 
 def why_not(faults: Sequence[Fault], spec: TargetSpec) -> str:
     """What keeps the faults from being carried out on a target, with the remedy; "" when nothing does."""
+    if DISK in spec.intercept and (reason := why_not_supervised()):
+        return reason
     if not faults:
         return ""
     if not spec.is_local:
@@ -61,8 +70,8 @@ def why_not(faults: Sequence[Fault], spec: TargetSpec) -> str:
         if found:
             return found
     for change in (fault for fault in faults if isinstance(fault.action, MembershipChange)):
-        if change.every_s or any(fault.action.lasts and fault.action.controls & Resource.NETWORK for fault in faults):
-            return f"{change.title}: a change of members cannot repeat, or share a workload with network faults"
+        if change.every_s:
+            return f"{change.title}: a change of members cannot repeat"
     gone = sum(fault.count(spec.members) for fault in faults if fault.action.takes_down and not fault.for_s)
     if gone > (spec.members - 1) // 2:
         return (

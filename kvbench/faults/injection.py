@@ -67,6 +67,11 @@ class Injection:
         """The names of the selected members."""
         return [self.cluster.members[member].name for member in self.members]
 
+    @property
+    def nodes(self) -> list[int]:
+        """The numbers by which the relay and the disk supervisor know the selected members."""
+        return [self.cluster.nodes[member] for member in self.members]
+
     def random(self) -> random.Random:
         """A new generator that depends only on the run's seed and this fault's number."""
         return random.Random(f"{self.testbed.seed}/{self.number}")

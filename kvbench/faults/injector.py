@@ -35,8 +35,8 @@ class During:
     target: RunningTarget
     faults: Sequence[Fault]
     inbox: Inbox
-    members: Sequence[str]
-    """Names of the members that the load's connections go to, in the order of the engine's addresses."""
+    addresses: Sequence[str]
+    """Where the load's connections go, in the engine's order."""
     seed: int
     warnings: list[str] = field(default_factory=list)
     _phase: Phase | None = None
@@ -49,6 +49,12 @@ class During:
     _written_to: int = -1
     """The step up to which the timeline is written; -1: nothing has happened yet."""
     _happened: bool = False
+
+    def __post_init__(self) -> None:
+        members = {member.address: member for member in self.target.members}
+        if self.testbed is not None:
+            members |= self.testbed.cluster.client_addresses()
+        self._names = [members[address].name if address in members else address for address in self.addresses]
 
     def begin(self, phase: Phase) -> None:
         """A phase has begun."""
@@ -102,7 +108,7 @@ class During:
         if self._phase is None:
             return
         if not self._is_headed:
-            self.writer.line(timeline.FILE, timeline.heading(self._phase.name, self.members))
+            self.writer.line(timeline.FILE, timeline.heading(self._phase.name, self._names))
             self._is_headed = True
         while self._kept:
             self.writer.line(timeline.FILE, timeline.content(self._phase.name, self._kept.popleft()))

@@ -40,6 +40,7 @@ class Schedule:
     ) -> None:
         self._testbed, self._numbers, self._before_each = testbed, numbers, before_each
         self._start = time.monotonic()
+        self._helpers_cpu_s = {helper: helper.cpu_s() for helper in testbed.cluster.helpers}
         self._active: dict[int, Active] = {}
         self._lock = threading.Lock()
         self._ended = threading.Event()
@@ -63,6 +64,9 @@ class Schedule:
 
     def inject(self, fault: Fault) -> Active:
         """Start an unplanned fault now, whatever its ``at_s``. Raises NotInjectedError."""
+        missing = fault.action.intercepts - self._testbed.cluster.spec.intercept
+        if missing:
+            raise NotInjectedError(f"it needs a target with intercept={'+'.join(sorted(missing))}")
         return self._launch(replace(fault, at_s=self.elapsed_s))
 
     def end(self, abort: bool) -> None:
@@ -135,8 +139,10 @@ class Schedule:
             del self._active[injection.number]
 
     def _record_start(self, fault: Fault, injection: Injection) -> None:
+        cores = {each.name: (each.cpu_s() - cpu_s) / self.elapsed_s for each, cpu_s in self._helpers_cpu_s.items()}
         self._before_each()
         self._testbed.event(
             schema.FAULT_STARTED, t_ns=time.monotonic_ns(), fault=injection.number, what=injection.label,
             title=fault.title, members=injection.names, phase=fault.phase, repeated=bool(fault.every_s),
+            **({"helper_cores": cores} if cores else {}),
         )  # fmt: skip

@@ -6,8 +6,10 @@ import signal
 import threading
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +17,12 @@ from kvbench.measure import machine
 from kvbench.targets.cache import Progress, silent
 from kvbench.targets.found import FoundServer
 from kvbench.targets.guard import guard
+from kvbench.targets.intercept import CLIENTS, DISK, MEMBERS
+from kvbench.targets.intercept.disk import DiskSupervisor
+from kvbench.targets.intercept.helper import Helper
+from kvbench.targets.intercept.links import CLIENT_NODE
+from kvbench.targets.intercept.relay import Relay
+from kvbench.targets.intercept.relay_loop import Route
 from kvbench.targets.ports import LOOPBACK, free_ports, require_free
 from kvbench.targets.process import STOP_PATIENCE_FRESH_S, STOP_PATIENCE_S, ServerProcess, tail_of
 from kvbench.targets.running import Member, TargetError
@@ -57,6 +65,8 @@ class LocalCluster(ABC):
     """
 
     peer_ports_each: int
+    wal_pattern: str
+    """Matches the files of the write-ahead log in a member's folder."""
 
     def __init__(self, spec: TargetSpec, server: FoundServer, folder: Path) -> None:
         self.spec = spec
@@ -67,11 +77,15 @@ class LocalCluster(ABC):
         self.warnings: list[str] = [server.warning] if server.warning else []
         self.settings = settings_of(spec, server.version)
         self.keep_data = False
+        self.relay: Relay | None = None
+        self.disks: DiskSupervisor | None = None
+        """These two exist only if ``spec.intercept`` asks for them."""
         self._plans: list[MemberPlan] = []
         self._processes: list[ServerProcess] = []
         self._data_folders: list[Path] = []
         self._away: set[int] = set()
         """Positions of members that were ended on purpose, and are to come back."""
+        self._may_exit: set[int] = set()
         self._membership = threading.Lock()
         """Held while positions change, since another thread looks for dead members."""
         self._next_index = spec.members
@@ -88,6 +102,10 @@ class LocalCluster(ABC):
     @abstractmethod
     def not_ready_because(self) -> str:
         """Ask every member; "" when all answer and agree on a leader, else what is missing."""
+
+    def is_serving(self, member: Member) -> bool:
+        """Whether a member is part of a working cluster."""
+        return not self.not_ready_because()
 
     @abstractmethod
     def leader_address(self) -> str | None:
@@ -108,6 +126,10 @@ class LocalCluster(ABC):
     def start(self, progress: Progress = silent, timeout_s: float = START_TIMEOUT_S) -> None:
         """Start all members at once and wait until the cluster answers. Leaves nothing behind when it raises."""
         try:
+            if self.spec.intercept & {MEMBERS, CLIENTS}:
+                self.relay = Relay(self.spec.cpus)
+            if DISK in self.spec.intercept:
+                self.disks = DiskSupervisor(self.spec.cpus)
             for attempt in range(1, START_ATTEMPTS + 1):
                 try:
                     self._start_once(progress, timeout_s)
@@ -135,7 +157,30 @@ class LocalCluster(ABC):
 
     def addresses_for_load(self) -> list[str]:
         """host:port of the members that ``spec.endpoints`` selects, the leader looked up now. Raises TargetError."""
-        return select_endpoints(self.spec, [member.address for member in self.members], self.leader_address)
+        selected = select_endpoints(self.spec, [member.address for member in self.members], self.leader_address)
+        return [address for address, member in self.client_addresses().items() if member.address in selected]
+
+    def client_addresses(self) -> dict[str, Member]:
+        """The members by the address that clients dial. Administrative calls use ``address``, and bypass a relay."""
+        return {
+            f"{LOOPBACK}:{self.dial_port(Route(CLIENT_NODE, plan.index, plan.client_port))}": member
+            for plan, member in zip(self._plans, self.members, strict=False)
+        }
+
+    def dial_port(self, route: Route) -> int:
+        """The port to dial: the relay's if this traffic is intercepted, or else the real one."""
+        traffic = CLIENTS if route.caller == CLIENT_NODE else MEMBERS
+        return self.relay.route(route) if self.relay is not None and traffic in self.spec.intercept else route.port
+
+    @property
+    def nodes(self) -> list[int]:
+        """By position: the numbers by which helpers know the members. They stay when a member is removed."""
+        return [plan.index for plan in self._plans]
+
+    @property
+    def helpers(self) -> list[Helper]:
+        """The helper processes that run beside the members."""
+        return [helper for helper in (self.relay, self.disks) if helper is not None]
 
     def dead_members(self) -> list[Member]:
         """Members whose process has ended by itself."""
@@ -143,7 +188,7 @@ class LocalCluster(ABC):
             return [
                 member
                 for place, (member, process) in enumerate(zip(self.members, self._processes, strict=False))
-                if place not in self._away and process.exit_code() is not None
+                if place not in self._away | self._may_exit and process.exit_code() is not None
             ]
 
     # -- one member at a time, while the others serve -------------------------------------------------------------
@@ -166,6 +211,19 @@ class LocalCluster(ABC):
             process.wait(max(0.0, deadline - time.monotonic()))
             process.kill()
 
+    @contextmanager
+    def may_exit(self, places: Sequence[int]) -> Iterator[None]:
+        """Within the block, it is no failure of the run if these members exit by themselves."""
+        self._may_exit.update(places)
+        try:
+            yield
+        finally:
+            self._may_exit.difference_update(places)
+
+    def wal_files(self, place: int) -> list[Path]:
+        """The files of a member's write-ahead log, oldest first."""
+        return sorted(self._plans[place].data_folder.glob(self.wal_pattern), key=lambda path: (len(path.name), path))
+
     def start_member(self, place: int, empty: bool = False, fill: Callable[[Path], None] | None = None) -> int:
         """Start a member again, with its data or with an ``empty`` folder that the others fill. Returns its pid.
 
@@ -178,7 +236,7 @@ class LocalCluster(ABC):
             command = self.prepare_anew(plan, self._plans)
             if fill is not None:
                 fill(plan.data_folder)
-        process = ServerProcess(command, plan.log_path, self.spec.cpus, plan.data_folder)
+        process = self._spawn(plan, command)
         self._processes[place : place + 1] = [process]  # An added member has had none.
         self.members[place] = replace(self.members[place], pid=process.pid, command=command)
         self._away.discard(place)
@@ -266,6 +324,7 @@ class LocalCluster(ABC):
             "addresses": [plan.address for plan in self._plans],
             "cpus": list(self.spec.cpus),
             "timeouts": self.timeouts(),
+            **({"intercept": sorted(self.spec.intercept)} if self.spec.intercept else {}),
             "source": self.server.source,
             "program": str(self.server.path),
             "settings": {
@@ -281,6 +340,7 @@ class LocalCluster(ABC):
         try:
             self._end_processes()
         finally:
+            self._close_helpers()
             if self.keep_data:
                 for folder in self._data_folders:
                     guard().forget_folder(folder)
@@ -298,7 +358,7 @@ class LocalCluster(ABC):
             commands.append(self.prepare(plan, self._plans))
         self.members, self._processes = [], []
         for plan, command in zip(self._plans, commands, strict=True):
-            process = ServerProcess(command, plan.log_path, self.spec.cpus, self.working_folder(plan))
+            process = self._spawn(plan, command)
             self._processes.append(process)
             self.members.append(
                 Member(
@@ -307,6 +367,13 @@ class LocalCluster(ABC):
             )
         self._wait_until_ready(began, timeout_s, progress)
         progress(f"{self._name()} is ready after {time.monotonic() - began:.1f} s")
+
+    def _spawn(self, plan: MemberPlan, command: Sequence[str]) -> ServerProcess:
+        start = partial(ServerProcess, command, plan.log_path, self.spec.cpus, self.working_folder(plan))
+        process = start() if self.disks is None else self.disks.spawn(plan.index, plan.data_folder, start)
+        if self.relay is not None:
+            self.relay.identify(plan.index, process.pid)
+        return process
 
     def _plan(self) -> list[MemberPlan]:
         count = self.spec.members
@@ -382,8 +449,13 @@ class LocalCluster(ABC):
             for process in self._processes:
                 process.kill()
 
+    def _close_helpers(self) -> None:
+        for helper in self.helpers:
+            helper.close()
+
     def _abandon(self) -> None:
         self._end_processes()
+        self._close_helpers()
         self._remove_data()
 
     def _remove_data(self) -> None:

@@ -21,6 +21,7 @@ from kvbench.targets.asking import http_get, http_get_json, parse_metrics
 from kvbench.targets.cluster import LocalCluster, MemberPlan
 from kvbench.targets.commands import ask
 from kvbench.targets.found import FoundServer
+from kvbench.targets.intercept.relay_loop import Route
 from kvbench.targets.ports import LOOPBACK
 from kvbench.targets.running import Member, TargetError
 from kvbench.targets.spec import TargetSpec
@@ -34,6 +35,11 @@ CHANGE_PATIENCE_S = 15.0
 
 class EtcdApiCluster(LocalCluster):
     """Members started here that speak etcd's API: etcd and the built-in store."""
+
+    def is_serving(self, member: Member) -> bool:
+        """Whether /health says so."""
+        health = http_get_json(member.address, "/health")
+        return isinstance(health, dict) and str(health.get("health")).lower() == "true"
 
     def leader_address(self) -> str | None:
         """The first member whose etcd_server_is_leader is 1."""
@@ -49,6 +55,7 @@ class LocalEtcd(EtcdApiCluster):
     """One or more etcd members on loopback."""
 
     peer_ports_each = 1
+    wal_pattern = "data/member/wal/*.wal"
 
     def __init__(self, spec: TargetSpec, server: FoundServer, folder: Path) -> None:
         super().__init__(spec, server, folder)
@@ -57,15 +64,15 @@ class LocalEtcd(EtcdApiCluster):
     def prepare(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """etcd takes everything from its command line."""
         snapshots, fsync = self.settings
-        cluster = ",".join(f"{member.name}={_peer_url(member)}" for member in plans)
+        cluster = ",".join(f"{member.name}={self._advertised_url(member)}" for member in plans)
         command = [
             str(self.server.path),
             f"--name={plan.name}",
             f"--data-dir={plan.data_folder / 'data'}",
             f"--listen-client-urls=http://{plan.address}",
             f"--advertise-client-urls=http://{plan.address}",
-            f"--listen-peer-urls={_peer_url(plan)}",
-            f"--initial-advertise-peer-urls={_peer_url(plan)}",
+            f"--listen-peer-urls={_peer_url(plan.peer_ports[0])}",
+            f"--initial-advertise-peer-urls={self._advertised_url(plan)}",
             f"--initial-cluster={cluster}",
             "--initial-cluster-state=new",
             f"--initial-cluster-token={self._token}",
@@ -86,7 +93,7 @@ class LocalEtcd(EtcdApiCluster):
         asked = next(member.address for member in plans if member is not plan)
         listed = http_get_json(asked, "/v3/cluster/member/list", body=b"{}") or {}
         known = next((each["ID"] for each in listed.get("members", []) if each.get("name") == plan.name), None)
-        steps = [("add", {"peerURLs": [_peer_url(plan)]})]
+        steps = [("add", {"peerURLs": [self._advertised_url(plan)]})]
         if known is not None:
             steps.insert(0, ("remove", {"ID": known}))
         give_up = time.monotonic() + CHANGE_PATIENCE_S
@@ -99,11 +106,14 @@ class LocalEtcd(EtcdApiCluster):
                 time.sleep(0.2)
         return (*self.prepare(plan, plans), "--initial-cluster-state=existing")
 
+    def _advertised_url(self, plan: MemberPlan) -> str:
+        """Where all other members dial this one."""
+        return _peer_url(self.dial_port(Route(None, plan.index, plan.peer_ports[0])))
+
     def not_ready_because(self) -> str:
         """Every member healthy, the member list complete, and exactly one leader."""
         for member in self.members:
-            health = http_get_json(member.address, "/health")
-            if not isinstance(health, dict) or str(health.get("health")).lower() != "true":
+            if not self.is_serving(member):
                 return f"member {member.name} does not say that it is healthy"
         listed = http_get_json(self.members[0].address, "/v3/cluster/member/list", body=b"{}")
         entries = listed.get("members", []) if isinstance(listed, dict) else []
@@ -128,5 +138,5 @@ def is_leader(address: str, tls: ssl.SSLContext | None = None) -> bool:
     return found is not None and found.group(1) == "1"
 
 
-def _peer_url(plan: MemberPlan) -> str:
-    return f"http://{LOOPBACK}:{plan.peer_ports[0]}"
+def _peer_url(port: int) -> str:
+    return f"http://{LOOPBACK}:{port}"

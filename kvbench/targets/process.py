@@ -29,7 +29,7 @@ class ServerProcess:
         overseer = guard()
         overseer.start()
         try:
-            with open(log_path, "ab") as log, _pinned_to(cpus):
+            with open(log_path, "ab") as log, pinned_to(cpus):
                 self._popen = subprocess.Popen(
                     self.command,
                     cwd=folder,
@@ -91,7 +91,7 @@ def server_environment(environment: Mapping[str, str]) -> dict[str, str]:
 
 
 @contextlib.contextmanager
-def _pinned_to(cpus: Sequence[int]) -> Iterator[None]:
+def pinned_to(cpus: Sequence[int]) -> Iterator[None]:
     """Pin this thread, from which a new process inherits it.
 
     A preexec function is unsafe in a program with threads, and pinning the child later would be too late: Go and the

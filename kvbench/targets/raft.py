@@ -6,10 +6,12 @@ from pathlib import Path
 from typing import Any
 
 from kvbench import __version__
-from kvbench.targets.asking import http_get_json
 from kvbench.targets.cluster import MemberPlan
 from kvbench.targets.etcd import EtcdApiCluster, is_leader
 from kvbench.targets.found import FoundServer
+from kvbench.targets.intercept import MEMBERS
+from kvbench.targets.intercept.relay_loop import Route
+from kvbench.targets.ports import LOOPBACK
 from kvbench.targets.process import tail_of
 from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
@@ -40,6 +42,7 @@ class LocalRaft(EtcdApiCluster):
     """One or more members of the built-in store on loopback."""
 
     peer_ports_each = 0
+    wal_pattern = f"{DATA}/log/*.log"
 
     def __init__(self, spec: TargetSpec, server: FoundServer, folder: Path) -> None:
         super().__init__(spec, server, folder)
@@ -62,13 +65,15 @@ class LocalRaft(EtcdApiCluster):
         ]  # fmt: skip
         if len(plans) > 1:
             command += [f"--member={plan.index + 1}", f"--peers={','.join(one.address for one in plans)}"]
+            if MEMBERS in self.spec.intercept:
+                ports = [self.dial_port(Route(plan.index, one.index, one.client_port)) for one in plans]
+                command.append(f"--dial-peers={','.join(f'{LOOPBACK}:{port}' for port in ports)}")
         return tuple(command)
 
     def not_ready_because(self) -> str:
         """Every member healthy, and exactly one leader; a member that is compiling says so and for how long."""
         for member in self.members:
-            health = http_get_json(member.address, "/health")
-            if not isinstance(health, dict) or health.get("health") != "true":
+            if not self.is_serving(member):
                 last = "".join(tail_of(member.log_path, 1)) if member.log_path else ""
                 for doing in COMPILING:
                     if doing in last:

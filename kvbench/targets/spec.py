@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from kvbench.admin.credentials import Credentials
 from kvbench.store_kinds import ETCD, EXTERNAL_STORES, STORE_KINDS, StoreKind, store_kind
+from kvbench.targets.intercept import INTERCEPTS
 from kvbench.targets.spec_text import (
     DEFAULT_PORTS,
     TargetSpecError,
@@ -65,6 +66,8 @@ class TargetSpec:
     tick_ms: int = 2000
     sync_ticks: int = 5
     """ZooKeeper's tickTime, and its syncLimit: how many ticks a member may stay silent."""
+    intercept: frozenset[str] = frozenset()
+    """What goes through a helper process, so that faults can act on it: some of INTERCEPTS."""
     store: str = ""
     """Kubernetes: what its API server keeps everything in, "etcd" or "raft", perhaps with a version (etcd@3.6.16)."""
     config: str = ""
@@ -108,6 +111,7 @@ _OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
     "members": (_LOCAL, SERVERS),
     "snapshots": (_LOCAL, SERVERS),
     "fsync": (_LOCAL, SERVERS),
+    "intercept": (_LOCAL, SERVERS),
     "cpus": (_LOCAL, SERVERS),
     "port": (_LOCAL, STORES),
     "binary": (_LOCAL, (*STORES, KUBERNETES)),
@@ -387,6 +391,14 @@ def _store(spec: TargetSpec, value: str) -> TargetSpec:
     return replace(spec, store=value)
 
 
+def _intercept(spec: TargetSpec, value: str) -> TargetSpec:
+    names = value.lower().replace("+", " ").split()
+    for name in names:
+        if name not in INTERCEPTS:
+            raise TargetSpecError(f"intercept={value} is not possible", _nearest(name, INTERCEPTS, "join with '+':"))
+    return replace(spec, intercept=frozenset(names))
+
+
 def _endpoints(spec: TargetSpec, value: str) -> TargetSpec:
     known = ("all", "leader", "followers")
     if value not in known:
@@ -419,6 +431,7 @@ _PARSERS: dict[str, _Parser] = {
     "snapshots": _snapshots,
     "fsync": _fsync,
     "cpus": _cpus,
+    "intercept": _intercept,
     "port": _port,
     "heap": _bytes_at_least("heap", "heap_bytes", 32 << 20, "2g"),
     "quota": _bytes_at_least("quota", "quota_bytes", 1 << 20, "8GiB"),

@@ -15,6 +15,7 @@ path at colons, so its own files are named from the folder that it runs in.
 """
 
 import re
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,8 @@ from kvbench.targets.asking import four_letter_word, parse_srvr
 from kvbench.targets.cluster import LocalCluster, MemberPlan
 from kvbench.targets.commands import ask
 from kvbench.targets.found import FoundServer
+from kvbench.targets.intercept import MEMBERS
+from kvbench.targets.intercept.relay_loop import Route
 from kvbench.targets.ports import LOOPBACK
 from kvbench.targets.running import Member, TargetError
 from kvbench.targets.spec import TargetSpec
@@ -32,6 +35,8 @@ from kvbench.targets.spec import TargetSpec
 OUTSTANDING_LIMIT = 1_000_000
 LISTEN_BACKLOG = 4_096
 HEAP_BYTES_MAX = 4 << 30
+LEADER_CONNECT_S = 0.5
+"""How long a follower keeps dialing a new leader that does not listen yet."""
 SNAPSHOTS = "zk_snapshot_files"
 """As a counter: srvr tells nothing of snapshots, and mntr costs too much."""
 _MODE = re.compile(r"^Mode: (\w+)", re.MULTILINE)
@@ -57,6 +62,7 @@ class LocalZookeeper(LocalCluster):
     """One or more ZooKeeper servers on loopback."""
 
     peer_ports_each = 2
+    wal_pattern = "data/version-2/log.*"
 
     def __init__(self, spec: TargetSpec, server: FoundServer, folder: Path) -> None:
         super().__init__(spec, server, folder)
@@ -74,7 +80,8 @@ class LocalZookeeper(LocalCluster):
         data, configuration = plan.data_folder / "data", plan.data_folder / "conf"
         data.mkdir(exist_ok=True)
         configuration.mkdir(exist_ok=True)
-        self._configurations[plan.name] = _zoo_cfg(plan, plans, self.spec)
+        peers = [replace(other, peer_ports=self._peer_ports(plan, other)) for other in plans]
+        self._configurations[plan.name] = _zoo_cfg(plan, peers, self.spec)
         files = {
             data / "myid": f"{plan.index + 1}\n",
             configuration / "zoo.cfg": self._configurations[plan.name],
@@ -102,6 +109,24 @@ class LocalZookeeper(LocalCluster):
             jars.MAIN_CLASS,
             f"{_HERE}/conf/zoo.cfg",
         )
+
+    def _peer_ports(self, caller: MemberPlan, callee: MemberPlan) -> tuple[int, ...]:
+        """The quorum and election ports of ``callee``, as the configuration of ``caller`` has them."""
+        if caller is callee or self.relay is None or MEMBERS not in self.spec.intercept:
+            return callee.peer_ports
+        quorum, election = callee.peer_ports
+        # A member with a higher id hangs up and calls back at the port that the caller announces. That has to be the
+        # relay's, or the election would get around a cut. Both have five digits, so the message keeps its length.
+        announced = caller.peer_ports[1]
+        rewrite = f":{announced}", f":{self.relay.reserve(callee.index, announced):05d}"
+        return (
+            self.relay.route(Route(caller.index, callee.index, quorum, retry_s=LEADER_CONNECT_S)),
+            self.relay.route(Route(caller.index, callee.index, election, rewrite=rewrite)),
+        )
+
+    def is_serving(self, member: Member) -> bool:
+        """Whether it leads, follows or stands alone."""
+        return server_state(member.address) in _SERVES
 
     def not_ready_because(self) -> str:
         """Every member serving, with exactly one leader or one standalone server."""
