@@ -19,7 +19,7 @@ def figures(shares: Sequence[Share], retired: Sequence[Share]) -> dict[str, Any]
     first, scheduler = shares[0].row, next(share for share in shares if share.scheduler_number == 0).scheduler
 
     def total(name: str) -> int:
-        return sum(int(row[name]) for row in rows)
+        return sum(int(share.plane.phase[name][0]) for share in (*shares, *retired))
 
     bound = int(first["placed"])
     wall_ns = sum(share.use.wall_ns for share in (*shares, *retired) if share.use is not None)
@@ -48,7 +48,7 @@ def figures(shares: Sequence[Share], retired: Sequence[Share]) -> dict[str, Any]
             for share in (*retired, *shares)
             if share.number > 0 and share.row["first_bind_ns"] and share.begun_ns > share.row["start_ns"]
         ],
-        "lists": sum(int(share.api.reader[0]["lists"]) for share in (*shares, *retired)),
+        "lists": sum(int(share.plane.api.reader[0]["lists"]) for share in (*shares, *retired)),
         "use": scheduler.use(),
     }
 
@@ -78,10 +78,10 @@ def at_this_moment(shares: Sequence[Share], retired: Sequence[Share]) -> dict[st
     are not all of the same microsecond.
     """
     lead, state = shares[0].plane, shares[0].scheduler.state
-    first, rows = shares[0].row, [share.row for share in (*shares, *retired)]
+    rows = [share.row for share in (*shares, *retired)]
     # In this order, as more pods are bound while this reads.
     names = "placed", "settled", "unfit", "missing", "created"
-    bound, running, unfit, missing, created = (int(first[name]) for name in names)
+    bound, running, unfit, missing, created = (int(lead.phase[name][0]) for name in names)
     # Pods in place of lost ones are bound, too, but do not count as created.
     without_node = created - bound + int(lead.incidents["bound"].sum()) + missing
     nodes = len(lead.kubelets)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from kvbench.config.pods import PodsWorkload
 from kvbench.config.pods_events import KILL, Event
-from kvbench.control.plane.plane_records import SHARED_STOP, STOP_KILL
+from kvbench.control.plane.plane_records import STOP_KILL
 from kvbench.control.shares import Share
 from kvbench.net import table
 
@@ -55,7 +55,7 @@ class Kills:
         """End a scheduler that has bound pods for a moment, and start another one."""
         place = 1 + self._left % (len(shares) - 1)
         victim = shares[place]
-        if victim.row["first_bind_ns"] == 0 or victim.thread is None or not victim.thread.is_alive():
+        if victim.row["first_bind_ns"] == 0 or not victim.is_alive():
             return
         if self._kill_at_ns == 0:
             self._kill_at_ns = now + int(1e9 * self._random.uniform(0.0, KILL_AFTER_S))
@@ -75,6 +75,6 @@ class Kills:
 
 def kill(victim: Share) -> None:
     """End a scheduler's thread, and its connections with it."""
-    victim.plane.shared[SHARED_STOP] = STOP_KILL
-    victim.join()
-    table.close_all(victim.api.net)
+    victim.stop(STOP_KILL)
+    victim.check()
+    table.close_all(victim.net)

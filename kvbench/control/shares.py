@@ -1,36 +1,24 @@
 """The threads that place pods: what each of them has, and what it is told for a phase."""
 
-import os
-import threading
 import time
-from collections.abc import Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from dataclasses import replace
 
 import numpy as np
 
-from kvbench.admin.credentials import Credentials
 from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_events import DIE, DRAIN
 from kvbench.config.pods_run import FILL, NODES
-from kvbench.control.api.api_records import Api, new_api
-from kvbench.control.plane import kubelets, nodes
 from kvbench.control.plane.loop import run
-from kvbench.control.plane.plane_records import OPERATION_NAMES, POD, Column, Kind, Plane
-from kvbench.control.tables import entries_of, new_plane
-from kvbench.load import recorder
+from kvbench.control.plane.plane_records import OPERATION_NAMES, POD, Action, PhaseState, Plane
+from kvbench.control.tables import Store, entries_of, new_plane
+from kvbench.jit.records import Numbers
 from kvbench.load.interface import EngineError
-from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase, Plan
-from kvbench.measure.threads import own_tid, schedstat
-from kvbench.ops.results import ThreadUse
+from kvbench.load.threads import CLOSING, OPENING, WORKING, LoopThread, end_ns
 from kvbench.sched.columns import ClusterError
 from kvbench.sched.scheduler import Scheduler
 from kvbench.sched.state import Reason
 
-CLOSE_TIMEOUT_S = 2.0
-OPENING, CLOSING, WORKING = "opening", "closing", "working"
-"""What threads are set going for."""
 KEPT = (
     "object_bytes", "head_bytes", "key_room", "buffer_bytes", "node_bytes", "resources", "entries", "buffers", "wide",
     "seed", "schedulers", "connected", "unfit_head", "unfit", "pending", "living_head", "living_tail", "replaced",
@@ -39,70 +27,26 @@ KEPT = (
 """Of a PHASE: what outlasts it."""
 
 
-@dataclass(frozen=True)
-class Store:
-    """Where the pods go."""
+class Share(LoopThread):
+    """One control-plane thread. Number 0 creates the pods and runs the kubelets."""
 
-    protocol: int
-    addresses: tuple[tuple[str, int], ...]
-    credentials: Credentials
+    role = "control"
+    row: PhaseState
 
+    def __init__(self, number: int, scheduler_number: int, plane: Plane, scheduler: Scheduler) -> None:
+        super().__init__(number, plane.phase[0], plane.shared, plane.api.net, plane.api.etcd)
+        self.scheduler_number = scheduler_number
+        """-1: it does not schedule."""
+        self.plane = plane
+        self.scheduler = scheduler
+        self.begun_ns = time.monotonic_ns()
 
-@dataclass
-class Share:
-    """One thread: its arrays, and the thread while a phase runs."""
-
-    number: int
-    """0 creates pods and has the kubelets."""
-    scheduler_number: int
-    """-1: it has no scheduler."""
-    plane: Plane
-    scheduler: Scheduler
-    api: Api
-    record: Any = None
-    drain: recorder.Drain | None = None
-    thread: threading.Thread | None = None
-    use: ThreadUse | None = None
-    failure: BaseException | None = None
-    begun_ns: int = field(default_factory=time.monotonic_ns)
-
-    @property
-    def row(self) -> Any:
-        """Its PHASE record."""
-        return self.plane.phase[0]
-
-    def start(self, cpus: Sequence[int]) -> None:
-        """Begin the phase that its record tells."""
-        self.failure = self.use = None
-        self.thread = threading.Thread(target=self._run, args=(cpus,), name=f"control-{self.number}")
-        self.thread.start()
-
-    def _run(self, cpus: Sequence[int]) -> None:
-        """Pin the thread, run the kernel, and note what that cost."""
-        thread_id = own_tid()
-        try:
-            if cpus:
-                os.sched_setaffinity(thread_id, {cpus[self.number % len(cpus)]})
-            cpu, delay = schedstat(thread_id)
-            start = time.monotonic_ns()
-            run(self.plane, self.scheduler.state, self.api, self.record)
-            wall = time.monotonic_ns() - start
-            cpu_end, delay_end = schedstat(thread_id)
-            lag, waited = int(self.row["send_lag_ns_max"]), int(self.row["waited_ns"])
-            self.use = ThreadUse(wall, cpu_end - cpu, delay_end - delay, lag, waited)
-        except BaseException as error:
-            self.failure = error
-
-    def join(self) -> None:
-        """Wait for the thread. Raises EngineError when it failed."""
-        if self.thread is not None:
-            self.thread.join()
-            self.thread = None
-        if self.failure is not None:
-            raise EngineError(f"control thread {self.number} failed: {self.failure}") from self.failure
+    def run_loop(self) -> None:
+        """Run one phase."""
+        run(self.plane)
 
 
-def new_share(workload: PodsWorkload, store: Store, common: Column, number: int) -> Share:
+def new_share(workload: PodsWorkload, store: Store, common: Numbers, number: int) -> Share:
     """A thread that knows nothing yet. Raises EngineError for nodes that no scheduler takes."""
     pods = len(workload.spec_of)
     room = np.zeros(entries_of(workload), np.int64)
@@ -112,24 +56,12 @@ def new_share(workload: PodsWorkload, store: Store, common: Column, number: int)
         scheduler = Scheduler(workload.nodes, workload.specs, room, workload.options)
     except ClusterError as problem:
         raise EngineError(f"{workload.name}: {problem}") from None
-    plane = new_plane(workload, scheduler.nodes, common)
+    first = number % len(store.addresses)
+    rotated = replace(store, addresses=store.addresses[first:] + store.addresses[:first])
+    plane = new_plane(workload, scheduler, rotated, common)
     close_absent(scheduler, plane)
-    place = number % len(store.addresses)
-    api = new_api(
-        store.protocol,
-        [*store.addresses[place:], *store.addresses[:place]],
-        connections=workload.store.connections,
-        slots=len(plane.requests),
-        object_bytes=max(int(plane.phase[0]["buffer_bytes"]), workload.store.node_bytes + 512),
-        listed_bytes=int(plane.phase[0]["buffer_bytes"]),
-        objects=len(plane.entries),
-        prefix=kubelets.PODS.decode(),
-        beside=nodes.NODES.decode() if workload.changes_nodes else "",
-        user=store.credentials.user,
-        password=store.credentials.password,
-    )
     # Where schedulers are killed, the first thread has none.
-    return Share(number, number - workload.kills_schedulers, plane, scheduler, api)
+    return Share(number, number - workload.kills_schedulers, plane, scheduler)
 
 
 def close_absent(scheduler: Scheduler, plane: Plane) -> None:
@@ -139,28 +71,28 @@ def close_absent(scheduler: Scheduler, plane: Plane) -> None:
     reasons[(reasons == Reason.FITS) & closed] = Reason.UNSCHEDULABLE
 
 
-def operations_of(workload: PodsWorkload, phase: Phase) -> tuple[tuple[str, ...], Column]:
-    """The recorder's operations, those that this workload has, and which of them each Kind is."""
+def operations_of(workload: PodsWorkload, phase: Phase) -> tuple[tuple[str, ...], Numbers]:
+    """The recorder's operations, those that this workload has, and which of them each Action is."""
     store = workload.store
     has = {
-        Kind.CREATE: True,
-        Kind.BIND: True,
-        Kind.REPORT: store.reports > 0,
-        Kind.REFUSE: workload.schedulers > 1 or workload.kills_schedulers or workload.changes_nodes,
-        Kind.LEASE: store.lease_s > 0,
-        Kind.NODE: store.node_status_s > 0,
-        Kind.DELETE: store.lifetime_s > 0 or store.filled,
-        Kind.EVICT: workload.options.preemption and len({spec.priority for spec in workload.specs}) > 1,
-        Kind.EVENT: store.events > 0,
-        Kind.LIST: store.restart_s > 0 or workload.kills_schedulers,
-        Kind.DRAIN: any(event.what == DRAIN for event in workload.events),
-        Kind.MARK: any(event.what == DIE for event in workload.events),
+        Action.CREATE: True,
+        Action.BIND: True,
+        Action.REPORT: store.reports > 0,
+        Action.REFUSE: workload.schedulers > 1 or workload.kills_schedulers or workload.changes_nodes,
+        Action.LEASE: store.lease_s > 0,
+        Action.NODE: store.node_status_s > 0,
+        Action.DELETE: store.lifetime_s > 0 or store.filled,
+        Action.EVICT: workload.options.preemption and len({spec.priority for spec in workload.specs}) > 1,
+        Action.EVENT: store.events > 0,
+        Action.LIST: store.restart_s > 0 or workload.kills_schedulers,
+        Action.DRAIN: any(event.what == DRAIN for event in workload.events),
+        Action.MARK: any(event.what == DIE for event in workload.events),
     }
     if phase.name == NODES:
-        has = {Kind.LEASE: True, Kind.NODE: True}
-    kinds = [kind for kind in Kind if has.get(kind)]
-    operation_of = np.zeros(len(Kind) + 1, np.int64)
-    operation_of[Kind.LIST] = -1
+        has = {Action.LEASE: True, Action.NODE: True}
+    kinds = [kind for kind in Action if has.get(kind)]
+    operation_of = np.zeros(len(Action) + 1, np.int64)
+    operation_of[Action.LIST] = -1
     for place, kind in enumerate(kinds):
         operation_of[kind] = place
     operation_of[-1] = 0 if phase.name == NODES else len(kinds)
@@ -177,20 +109,19 @@ def reserve(workload: PodsWorkload) -> int:
 
 def set_phase(share: Share, workload: PodsWorkload, plan: Plan, phase: Phase, purpose: str, start_ns: int) -> None:
     """Fill the PHASE record. Connections, watch and cache stay as they are."""
-    plane, store, row = share.plane, workload.store, share.row
-    kept = {name: int(row[name]) for name in KEPT}
+    plane, store = share.plane, workload.store
+    kept = {name: int(plane.phase[name][0]) for name in KEPT}
     plane.phase[:] = 0
     nodes = purpose == WORKING and phase.name == NODES
     pods = purpose == WORKING and not nodes
     leads, schedules = share.number == 0, pods and share.scheduler_number >= 0
     goes_on = pods and phase.name != FILL
     first = len(workload.spec_of) if store.filled and goes_on else 0
-    seconds = {OPENING: plan.timeout_s, CLOSING: min(plan.timeout_s, CLOSE_TIMEOUT_S)}.get(purpose, phase.duration_s)
     slots = len(plane.requests)
     fields = {
         **kept,
         "start_ns": start_ns,
-        "end_ns": start_ns + int(seconds * 1e9) if seconds else NEVER_NS,
+        "end_ns": end_ns(plan, phase, purpose, start_ns),
         "opening": purpose == OPENING,
         "closing": purpose == CLOSING,
         "leads": leads,
@@ -221,7 +152,7 @@ def set_phase(share: Share, workload: PodsWorkload, plan: Plan, phase: Phase, pu
         "steps": len(plane.steps) if leads and phase.name == MEASURED else 0,
     }
     for name, value in fields.items():
-        row[name] = value
+        plane.phase[name] = value
     plane.shared[:] = 0
     plane.requests["state"] = 0
     plane.kubelets["writing"] = 0

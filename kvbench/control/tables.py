@@ -1,34 +1,39 @@
 """A thread's arrays, made from a workload's nodes and pods."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 import numpy as np
 
+from kvbench.admin.credentials import Credentials
 from kvbench.config.pods import PodsWorkload
-from kvbench.control.api.api_records import READ_KEY_BYTES
+from kvbench.control.api.api_records import READ_KEY_BYTES, Api, new_api
 from kvbench.control.manifests import node_text, shared_text
 from kvbench.control.plane import kubelets, objects
+from kvbench.control.plane.nodes import NODES
 from kvbench.control.plane.plane_records import (
     ABSENT,
     COMMON_SLOTS,
-    ENTRY,
-    GROUP,
-    INCIDENT,
-    KUBELET,
-    LEVEL,
-    PHASE,
-    REPLACEMENT,
-    REQUEST,
-    SHARED_SLOTS,
-    SPEC,
-    STEP,
     WIDE,
-    Column,
+    Entry,
+    Group,
+    Incident,
+    Kubelet,
+    Level,
+    PhaseState,
     Plane,
+    Replacement,
+    Request,
+    Spec,
+    Step,
 )
 from kvbench.control.timetable import timetable
+from kvbench.jit.records import Numbers, Table, new_table
+from kvbench.load.load_records import SHARED_SLOTS
+from kvbench.load.recorder import new_recorder
 from kvbench.rt.hash import hash_bytes
 from kvbench.sched.objects import Node
+from kvbench.sched.scheduler import Scheduler
 
 ARENA_BYTES_MAX = (1 << 31) - (1 << 20)
 """Positions in it are numbers of 32 bits."""
@@ -36,6 +41,15 @@ SPARE_SLOTS = 4096
 """Requests beside those of the pods under way: leases, nodes, deletions."""
 REPLACED_BYTES = 12
 """What a replaced pod's name may be longer."""
+
+
+@dataclass(frozen=True)
+class Store:
+    """Where the pods go."""
+
+    protocol: int
+    addresses: tuple[tuple[str, int], ...]
+    credentials: Credentials
 
 
 class Texts:
@@ -77,33 +91,25 @@ def entries_of(workload: PodsWorkload) -> int:
     return pods + (pods if workload.changes_nodes else pods // 8) + 1000
 
 
-def new_common() -> Column:
+def new_common() -> Numbers:
     """What all threads share."""
     return np.zeros(COMMON_SLOTS, np.int64)
 
 
-def new_plane(workload: PodsWorkload, nodes: Sequence[Node], common: Column) -> Plane:
-    """Everything empty. ``nodes`` are in the scheduler's order, in which they have their numbers."""
-    store = workload.store
+def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, common: Numbers) -> Plane:
+    """An empty Plane. Nodes are numbered in the scheduler's order."""
+    store, nodes = workload.store, scheduler.nodes
     texts = Texts()
     texts.add(objects.head(max(len(node.name) for node in nodes)))
     head_bytes = len(texts.content)
     shared = [shared_text(spec) for spec in workload.specs]
-    specs = np.zeros(len(shared), SPEC)
+    specs = new_table(Spec, len(shared))
     priorities = sorted({-spec.priority for spec in workload.specs})
     for place, text in enumerate(shared):
         specs[place]["text_at"], specs[place]["text_bytes"] = texts.add(text), len(text)
         specs[place]["level"] = priorities.index(-workload.specs[place].priority)
     groups = new_groups(workload, texts)
-    kubelet = np.zeros(len(nodes), KUBELET)
-    for place, node in enumerate(nodes):
-        name, content = node.name.encode(), node_text(node)
-        kubelet[place]["name_at"], kubelet[place]["name_bytes"] = texts.add(name), len(name)
-        kubelet[place]["object_at"], kubelet[place]["object_bytes"] = texts.add(content), len(content)
-        kubelet[place]["tainted"] = bool(node.taints)
-    joining = {workload.nodes[place].name for place in workload.joining}
-    absent = [place for place, node in enumerate(nodes) if node.name in joining]
-    kubelet["state"][absent], kubelet["closed"][absent] = ABSENT, 1
+    kubelet = new_kubelets(workload, nodes, texts)
     key_room = -(-max(longest_key(workload), 64 + int(kubelet["name_bytes"].max())) // 8) * 8
     object_bytes = max(store.object_bytes, head_bytes + max(map(len, shared)) + objects.TAIL_BYTES + key_room)
     buffer_bytes = key_room + -(-object_bytes // 8) * 8
@@ -113,7 +119,7 @@ def new_plane(workload: PodsWorkload, nodes: Sequence[Node], common: Column) -> 
     slots = store.pods_at_once * (1 + store.events) + SPARE_SLOTS
     buffers = min(entries + slots, ARENA_BYTES_MAX // buffer_bytes - WIDE * span)
     resources = 2 + len(extra_resources(workload))
-    phase = np.zeros(1, PHASE)
+    phase = new_table(PhaseState, 1)
     for field, value in {
         "object_bytes": store.object_bytes, "head_bytes": head_bytes, "key_room": key_room,
         "buffer_bytes": buffer_bytes, "node_bytes": node_bytes, "resources": resources, "entries": entries,
@@ -121,21 +127,24 @@ def new_plane(workload: PodsWorkload, nodes: Sequence[Node], common: Column) -> 
         "schedulers": workload.schedulers, "changes_nodes": workload.changes_nodes,
     }.items():  # fmt: skip
         phase[field] = value
-    levels = np.zeros(len(priorities) * (2 if workload.schedulers > 1 else 1), LEVEL)
+    levels = new_table(Level, len(priorities) * (2 if workload.schedulers > 1 else 1))
     levels["head"] = -1
     ends = np.flatnonzero(np.diff(workload.wave, append=-1)) + 1
     return Plane(
+        sched=scheduler.state,
+        api=api_for(workload, target, slots, buffer_bytes),
+        record=new_recorder(1, 0, 1.0),
         phase=phase,
         shared=np.zeros(SHARED_SLOTS, np.int64),
         common=common,
         operation_of=np.zeros(1, np.int64),
-        requests=np.zeros(slots, REQUEST),
+        requests=new_table(Request, slots),
         free_slots=np.zeros(slots, np.int32),
         unsent=np.zeros(slots + 1, np.int32),
         arena=np.zeros((buffers + WIDE * span) * buffer_bytes, np.uint8),
         free_buffers=np.arange(buffers + WIDE * span - 1, WIDE * span - 1, -1).astype(np.int32),
         free_wide=(np.arange(WIDE) * span).astype(np.int32),
-        entries=np.zeros(entries, ENTRY),
+        entries=new_table(Entry, entries),
         free_entries=np.arange(entries - 1, -1, -1).astype(np.int32),
         keys=np.zeros(entries * key_room, np.uint8),
         by_key=np.zeros(1 << (2 * entries).bit_length(), np.int32),
@@ -153,11 +162,42 @@ def new_plane(workload: PodsWorkload, nodes: Sequence[Node], common: Column) -> 
         texts=np.frombuffer(texts.content, np.uint8).copy(),
         filler=objects.filler(max(store.object_bytes, node_bytes), workload.options.seed),
         refusals=np.zeros(resources + 2, np.int64),
-        steps=timetable(workload.events, places_of(workload, nodes)) if workload.events else np.zeros(0, STEP),
-        incidents=np.zeros(max(len(workload.events), 1), INCIDENT),
-        replacements=np.zeros(entries, REPLACEMENT),
+        steps=timetable(workload.events, places_of(workload, nodes)) if workload.events else new_table(Step, 0),
+        incidents=new_table(Incident, max(len(workload.events), 1)),
+        replacements=new_table(Replacement, entries),
         scratch=np.zeros(64, np.uint8),
     )
+
+
+def api_for(workload: PodsWorkload, target: Store, slots: int, buffer_bytes: int) -> Api:
+    """A thread's connections, sized for ``slots`` requests and for pods of up to ``buffer_bytes``."""
+    return new_api(
+        target.protocol,
+        list(target.addresses),
+        connections=workload.store.connections,
+        slots=slots,
+        object_bytes=max(buffer_bytes, workload.store.node_bytes + 512),
+        listed_bytes=buffer_bytes,
+        objects=entries_of(workload),
+        prefix=kubelets.PODS.decode(),
+        beside=NODES.decode() if workload.changes_nodes else "",
+        user=target.credentials.user,
+        password=target.credentials.password,
+    )
+
+
+def new_kubelets(workload: PodsWorkload, nodes: Sequence[Node], texts: Texts) -> Table[Kubelet]:
+    """A kubelet for each node. Adds the nodes' names and objects to ``texts``."""
+    table = new_table(Kubelet, len(nodes))
+    joining = {workload.nodes[place].name for place in workload.joining}
+    for kubelet, node in zip(table, nodes, strict=True):
+        name, content = node.name.encode(), node_text(node)
+        kubelet["name_at"], kubelet["name_bytes"] = texts.add(name), len(name)
+        kubelet["object_at"], kubelet["object_bytes"] = texts.add(content), len(content)
+        kubelet["tainted"] = bool(node.taints)
+        if node.name in joining:
+            kubelet["state"], kubelet["closed"] = ABSENT, 1
+    return table
 
 
 def places_of(workload: PodsWorkload, nodes: Sequence[Node]) -> dict[int, int]:
@@ -173,9 +213,9 @@ def extra_resources(workload: PodsWorkload) -> set[str]:
     return named - {"cpu", "memory"}
 
 
-def new_groups(workload: PodsWorkload, texts: Texts) -> Column:
+def new_groups(workload: PodsWorkload, texts: Texts) -> Table[Group]:
     """The workload's tables of pods."""
-    groups = np.zeros(len(workload.groups), GROUP)
+    groups = new_table(Group, len(workload.groups))
     first = 0
     for row, (_, count), stem in zip(groups, workload.groups, key_stems(workload), strict=True):
         row["first"], row["end"] = first, first + count

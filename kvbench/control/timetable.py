@@ -5,20 +5,22 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from kvbench.config.pods_events import DIE, FOREVER, JOIN, KILL, Event
-from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, STEP, UNREACHABLE, Column
+from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, UNREACHABLE, Step
+from kvbench.jit.records import Table, new_table
 
 AFTERWARDS_S = 0.5
 """A phase lasts so much longer than a scheduler that was killed is away."""
 
 
-def timetable(events: Sequence[Event], places: Mapping[int, int]) -> Column:
-    """STEP[]. ``places``: by position in the workload's nodes, the one in the scheduler's order."""
+def timetable(events: Sequence[Event], places: Mapping[int, int]) -> Table[Step]:
+    """All steps in order. ``places``: by position in the workload's nodes, the one in the scheduler's order."""
     steps = [
         (int(at_s * 1e9), places.get(node, -1), state, number)
         for number, event in enumerate(events)
         for at_s, node, state in changes(event)
     ]
-    table = np.array(steps, STEP) if steps else np.zeros(0, STEP)
+    table = new_table(Step, len(steps))
+    table[:] = np.array(steps, table.dtype)
     return table[np.argsort(table["at_ns"], kind="stable")]
 
 

@@ -11,12 +11,11 @@ from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
 
-import numpy as np
-
 from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_run import NODES
 from kvbench.config.quantities import amount
 from kvbench.config.scheduler_perf_pods import BenchmarkWorkload
+from kvbench.control.interface import PodsEngine
 from kvbench.control.manifests import compact
 from kvbench.kubernetes import limits, metrics
 from kvbench.kubernetes.batches import Batch, OfWorkload, Requested
@@ -35,7 +34,6 @@ from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase, Plan
 from kvbench.ops.results import PhaseResult, ThreadUse
 from kvbench.sched.use import extent, quartiles
-from kvbench.stats.outages import SEEN, Seen
 from kvbench.stats.phase_total import PhaseTotal
 from kvbench.stats.verdict import POD
 from kvbench.targets.kubernetes import LocalKubernetes
@@ -48,8 +46,8 @@ CREATE = 0
 OPERATIONS = ("create", POD)
 
 
-class KubernetesEngine:
-    """Implements load.interface.LoadEngine."""
+class KubernetesEngine(PodsEngine):
+    """Runs the phases of a workload against kube-apiserver."""
 
     def __init__(self, workload: PodsWorkload, plan: Plan, target: LocalKubernetes) -> None:
         self.workload = workload
@@ -314,13 +312,6 @@ class KubernetesEngine:
             in_flight=0 if nodes else max(self._pods.under_way, 0),
             connected=self.workload.store.connections,
         )
-
-    def seen(self) -> Seen:
-        """Nothing: what faults cost is told of requests, not of pods."""
-        return np.zeros(0, SEEN)
-
-    def note_members(self) -> None:
-        """See ``seen``."""
 
     def running(self) -> bool:
         """Whether the phase goes on."""

@@ -16,12 +16,10 @@ either).
 
 import math
 from enum import IntEnum
-from typing import Any
-
-import numpy as np
-import numpy.typing as npt
+from typing import TypedDict
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Float64, Int64, Table, dtype_of, new_table
 from kvbench.load import random_streams
 from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase
@@ -40,22 +38,23 @@ class Arrival(IntEnum):
 
 CLOSED, SCHEDULE, POISSON = int(Arrival.CLOSED), int(Arrival.SCHEDULE), int(Arrival.POISSON)
 
-ARRIVAL = np.dtype(
-    [
-        ("kind", np.int64),  # Arrival, the same in every stretch
-        ("key", np.int64),  # key of the random stream, the same in every stretch
-        ("start_ns", np.float64),  # when the stretch begins, since the phase's start
-        ("length_ns", np.float64),  # infinite for the last one
-        ("index", np.float64),  # integral of the rate up to the stretch's beginning
-        ("rate_ops_s", np.float64),  # at its beginning
-        ("slope", np.float64),  # change of the rate, requests/s per s
-    ],
-    align=True,
-)
-"""One stretch of a schedule. A schedule is an ARRIVAL[n], n >= 1, in order of time."""
+
+class Stretch(TypedDict):
+    """One stretch of a schedule. A schedule is an ARRIVAL[n], n >= 1, in order of time."""
+
+    kind: Int64  # Arrival, the same in every stretch
+    key: Int64  # key of the random stream, the same in every stretch
+    start_ns: Float64  # when the stretch begins, since the phase's start
+    length_ns: Float64  # infinite for the last one
+    index: Float64  # integral of the rate up to the stretch's beginning
+    rate_ops_s: Float64  # at its beginning
+    slope: Float64  # change of the rate, requests/s per s
 
 
-def new_arrival(phase: Phase, seed: int) -> npt.NDArray[np.void]:
+ARRIVAL = dtype_of(Stretch)
+
+
+def new_arrival(phase: Phase, seed: int) -> Table[Stretch]:
     """The schedule of ``phase`` as ARRIVAL[n]: one stretch for constant and Poisson, one more than a ramp or the steps.
 
     Raises ValueError for an unknown kind, a wrong number of rates, a rate that is negative or 0 where it may not be,
@@ -93,9 +92,9 @@ def _check(phase: Phase) -> None:
         raise ValueError(f"phase {phase.name!r}: arrival {name!r} needs a duration to spread its rates over")
 
 
-def _stretches(kind: int, seed: int, parts: list[tuple[float, float, float]]) -> npt.NDArray[np.void]:
+def _stretches(kind: int, seed: int, parts: list[tuple[float, float, float]]) -> Table[Stretch]:
     """ARRIVAL records from (length in s, first rate, last rate) of each stretch."""
-    arrival = np.zeros(len(parts), ARRIVAL)
+    arrival = new_table(Stretch, len(parts))
     arrival["kind"] = kind
     arrival["key"] = rng.derive(seed, random_streams.ARRIVALS)
     start_s = index = 0.0
@@ -110,7 +109,7 @@ def _stretches(kind: int, seed: int, parts: list[tuple[float, float, float]]) ->
 
 
 @kernel
-def scheduled_offset_ns(arrival: Any, index: int) -> int:
+def scheduled_offset_ns(arrival: Table[Stretch], index: int) -> int:
     """When request ``index`` of a schedule is due, in ns after the phase's start; NEVER_NS when it is not."""
     stretch = 0
     while stretch + 1 < len(arrival) and index >= arrival[stretch + 1]["index"]:
@@ -140,7 +139,7 @@ def poisson_gap_ns(key: int, index: int, rate_ops_s: float) -> int:
 
 
 @kernel
-def next_due_ns(arrival: Any, index: int, previous_due_ns: int, start_ns: int) -> int:
+def next_due_ns(arrival: Table[Stretch], index: int, previous_due_ns: int, start_ns: int) -> int:
     """CLOCK_MONOTONIC at which request ``index`` is due, never before that of ``index - 1``.
 
     ``arrival`` is ARRIVAL[n]; ``start_ns`` the phase's start; ``previous_due_ns`` the due time of ``index - 1``, or
@@ -156,7 +155,7 @@ def next_due_ns(arrival: Any, index: int, previous_due_ns: int, start_ns: int) -
 
 
 @kernel
-def share_due_ns(arrival: Any, previous_index: int, index: int, previous_due_ns: int, start_ns: int) -> int:
+def share_due_ns(arrival: Table[Stretch], previous_index: int, index: int, previous_due_ns: int, start_ns: int) -> int:
     """As ``next_due_ns``, for a caller whose last request was ``previous_index`` (-1 and ``start_ns`` at first)."""
     if int(arrival[0]["kind"]) != POISSON:
         return next_due_ns(arrival, index, previous_due_ns, start_ns)

@@ -3,17 +3,16 @@
 It is the yardstick of ``kvbench calibrate``: what the kernel's socket calls alone cost on this machine.
 """
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.load.load_records import SHARED_COMPLETED, SHARED_STOP
 from kvbench.net import table
-from kvbench.net.net_records import CONNECTING, OPEN
+from kvbench.net.net_records import CONNECTING, OPEN, Net
 from kvbench.rt import atomics, clock
 
 
 @kernel
-def add_requests(net: Any, connection: int, count: int, request_bytes: int) -> None:
+def add_requests(net: Net, connection: int, count: int, request_bytes: int) -> None:
     """Put ``count`` requests of no meaning into the write buffer, which has room for all in flight, and send it."""
     table.room(net, connection)
     net.connections[connection]["tx_end"] += count * request_bytes
@@ -21,7 +20,7 @@ def add_requests(net: Any, connection: int, count: int, request_bytes: int) -> N
 
 
 @kernel
-def take_answers(net: Any, connection: int, response_bytes: int) -> int:
+def take_answers(net: Net, connection: int, response_bytes: int) -> int:
     """Read once. Returns how many whole answers there were."""
     if table.read(net, connection, 0) != table.READ_SOME:
         return 0
@@ -32,7 +31,9 @@ def take_answers(net: Any, connection: int, response_bytes: int) -> int:
 
 
 @kernel
-def run_bare(net: Any, shared: Any, request_bytes: int, response_bytes: int, in_flight: int, duration_ns: int) -> int:
+def run_bare(
+    net: Net, shared: Numbers, request_bytes: int, response_bytes: int, in_flight: int, duration_ns: int
+) -> int:
     """Keep ``in_flight`` requests on each connection for ``duration_ns``. Returns answers received.
 
     ``shared`` is int64[SHARED_SLOTS]. Connects first; the time counts from when every connection was asked for.

@@ -19,6 +19,10 @@ import numpy.typing as npt
 
 from kvbench.client.dispatch import ETCD
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers, Table, new_table
+from kvbench.load.load_records import Request
+from kvbench.load.state import Loop
+from kvbench.ops import kinds
 from kvbench.ops.errors import ERROR_CODES, ErrorCode, outcome_is_unknown
 from kvbench.ops.history import (
     ABSENT,
@@ -35,8 +39,9 @@ from kvbench.ops.history import (
     UNKNOWN,
     WATCH,
     WRITE,
+    HistoryRow,
 )
-from kvbench.ops.kinds import Kind
+from kvbench.ops.request_records import Outcome
 from kvbench.rt import atomics
 
 RING = 1 << 19
@@ -54,10 +59,6 @@ RECORDS_MAX = 50_000_000
 
 IS_UNKNOWN = np.array([outcome_is_unknown(code) for code in range(ERROR_CODES)])
 COMPARE_FAILED = int(ErrorCode.COMPARE_FAILED)
-PUT, INSERT, GET, GET_SERIALIZABLE = int(Kind.PUT), int(Kind.INSERT), int(Kind.GET), int(Kind.GET_SERIALIZABLE)
-REMOVE, SWAP, TXN, READ_MODIFY_WRITE = int(Kind.DELETE), int(Kind.CAS), int(Kind.TXN), int(Kind.READ_MODIFY_WRITE)
-RANGE, LEASE_GRANT = int(Kind.RANGE), int(Kind.LEASE_GRANT)
-LEASE_KEEP_ALIVE, LEASE_REVOKE = int(Kind.LEASE_KEEP_ALIVE), int(Kind.LEASE_REVOKE)
 NOT_FOUND, LEASE_EXPIRED = int(ErrorCode.NOT_FOUND), int(ErrorCode.LEASE_EXPIRED)
 LEASES = 1 << 62
 """Leases have the keys from -LEASES down."""
@@ -66,7 +67,7 @@ HELD = 1
 
 
 @kernel
-def identity(loop: Any, slot: int, now: int) -> int:
+def identity(loop: Loop, slot: int, now: int) -> int:
     """A send time for the next value of a slot's request that no other value has, hardly later than ``now``."""
     phase = loop.phase[0]
     step = int(phase["stamp_step"])
@@ -78,7 +79,7 @@ def identity(loop: Any, slot: int, now: int) -> int:
 
 @kernel
 def note(
-    loop: Any, slot: int, act: int, seen: int, key: int, value: int, begun: int, ended: int, revision: int, found: int
+    loop: Loop, slot: int, act: int, seen: int, key: int, value: int, begun: int, ended: int, revision: int, found: int
 ) -> None:
     """Write a record of a slot's request, if there is room."""
     counters = loop.noted
@@ -107,13 +108,13 @@ def note(
 
 
 @kernel
-def begin_of(request: Any) -> int:
+def begin_of(request: Request) -> int:
     """When a step of a request was sent, or a little before."""
     return int(request["queued_ns"] if request["step"] > 0 else request["sent_ns"])
 
 
 @kernel
-def note_read(loop: Any, slot: int, act: int, outcome: Any, now: int) -> None:
+def note_read(loop: Loop, slot: int, act: int, outcome: Outcome, now: int) -> None:
     """What a read of one key found."""
     request = loop.requests[slot]
     value, found = ABSENT, 0
@@ -132,44 +133,44 @@ def key_of_lease(lease_id: int) -> int:
 
 
 @kernel
-def note_lease(loop: Any, slot: int, kind: int, outcome: Any, begun: int, now: int) -> None:
+def note_lease(loop: Loop, slot: int, kind: int, outcome: Outcome, begun: int, now: int) -> None:
     """A lease was granted, refreshed or revoked."""
-    if kind == LEASE_GRANT:
+    if kind == kinds.LEASE_GRANT:
         note(loop, slot, WRITE, OK, key_of_lease(int(outcome["lease_id"])), HELD, begun, now, 0, 0)
         return
     key = key_of_lease(int(loop.requests[slot]["lease_id"]))
-    if kind == LEASE_KEEP_ALIVE:
+    if kind == kinds.LEASE_KEEP_ALIVE:
         note(loop, slot, READ, OK, key, HELD, begun, now, 0, 0)
     else:
         note(loop, slot, DELETE, OK, key, ABSENT, begun, now, 0, 0)
 
 
 @kernel
-def answered(loop: Any, slot: int, outcome: Any, now: int) -> None:
+def answered(loop: Loop, slot: int, outcome: Outcome, now: int) -> None:
     """A request succeeded."""
     request = loop.requests[slot]
     kind, key = int(request["kind"]), int(request["key_index"])
     stamp, begun, revision = int(request["stamp"]), begin_of(request), int(outcome["store_revision"])
-    if kind == GET:
+    if kind == kinds.GET:
         note_read(loop, slot, READ, outcome, now)
-    elif kind == GET_SERIALIZABLE:
+    elif kind == kinds.GET_SERIALIZABLE:
         note_read(loop, slot, OLD_READ, outcome, now)
-    elif kind == PUT or kind == INSERT or kind == READ_MODIFY_WRITE:
+    elif kind == kinds.PUT or kind == kinds.INSERT or kind == kinds.READ_MODIFY_WRITE:
         note(loop, slot, WRITE, OK, key, stamp, begun, now, revision, 0)
-    elif kind == SWAP:
+    elif kind == kinds.CAS:
         note(loop, slot, CAS, OK, key, stamp, begun, now, revision, 0)
-    elif kind == REMOVE:
+    elif kind == kinds.DELETE:
         note(loop, slot, DELETE if outcome["count"] > 0 else READ, OK, key, ABSENT, begun, now, revision, 0)
-    elif kind == TXN:
+    elif kind == kinds.TXN:
         note_transaction(loop, slot, OK, begun, now, revision)
-    elif kind == RANGE:
+    elif kind == kinds.RANGE:
         note(loop, slot, READ, OK, -1 - key, int(outcome["sent_ns"]), begun, now, revision, int(outcome["count"]))
-    elif LEASE_GRANT <= kind <= LEASE_REVOKE:
+    elif kinds.LEASE_GRANT <= kind <= kinds.LEASE_REVOKE:
         note_lease(loop, slot, kind, outcome, begun, now)
 
 
 @kernel
-def note_transaction(loop: Any, slot: int, seen: int, begun: int, ended: int, revision: int) -> None:
+def note_transaction(loop: Loop, slot: int, seen: int, begun: int, ended: int, revision: int) -> None:
     """The writes of a transaction, whose keys and values stand side by side."""
     phase = loop.phase[0]
     request = loop.requests[slot]
@@ -180,24 +181,24 @@ def note_transaction(loop: Any, slot: int, seen: int, begun: int, ended: int, re
 
 
 @kernel
-def went_on(loop: Any, slot: int, outcome: Any, now: int) -> None:
+def went_on(loop: Loop, slot: int, outcome: Outcome, now: int) -> None:
     """A request needs another step. The first one of a compare-and-swap or read-modify-write was a read."""
     request = loop.requests[slot]
     kind = int(request["kind"])
-    if request["step"] == 0 and (kind == SWAP or kind == READ_MODIFY_WRITE):
+    if request["step"] == 0 and (kind == kinds.CAS or kind == kinds.READ_MODIFY_WRITE):
         note_read(loop, slot, READ, outcome, now)
         request["seen"] = outcome["sent_ns"]
 
 
 @kernel
-def failed(loop: Any, slot: int, code: int, revision: int, now: int) -> None:
+def failed(loop: Loop, slot: int, code: int, revision: int, now: int) -> None:
     """An attempt to write failed, or nobody knows: recorded once, whether or not it is tried again."""
     request = loop.requests[slot]
     stamp, kind = int(request["stamp"]), int(request["kind"])
     if stamp == 0 or request["sent_ns"] == 0:
         return
     request["stamp"] = 0
-    if (kind == SWAP or kind == READ_MODIFY_WRITE) and request["step"] == 0:
+    if (kind == kinds.CAS or kind == kinds.READ_MODIFY_WRITE) and request["step"] == 0:
         return
     seen, ended = FAILED, now
     if IS_UNKNOWN[code]:
@@ -205,26 +206,26 @@ def failed(loop: Any, slot: int, code: int, revision: int, now: int) -> None:
     elif code == COMPARE_FAILED:
         seen = REFUSED
     begun, key = begin_of(request), int(request["key_index"])
-    if kind == TXN:
+    if kind == kinds.TXN:
         request["stamp"] = stamp
         note_transaction(loop, slot, seen, begun, ended, revision)
         request["stamp"] = 0
-    elif kind == PUT or kind == INSERT or kind == READ_MODIFY_WRITE:
+    elif kind == kinds.PUT or kind == kinds.INSERT or kind == kinds.READ_MODIFY_WRITE:
         note(loop, slot, WRITE, seen, key, stamp, begun, ended, revision, 0)
-    elif kind == SWAP:
+    elif kind == kinds.CAS:
         note(loop, slot, CAS, seen, key, stamp, begun, ended, revision, 0)
-    elif kind == REMOVE:
+    elif kind == kinds.DELETE:
         note(loop, slot, DELETE, seen, key, ABSENT, begun, ended, revision, 0)
-    elif kind == LEASE_KEEP_ALIVE or kind == LEASE_REVOKE:
+    elif kind == kinds.LEASE_KEEP_ALIVE or kind == kinds.LEASE_REVOKE:
         lease = key_of_lease(int(request["lease_id"]))
         if code == LEASE_EXPIRED or code == NOT_FOUND:
             note(loop, slot, READ, OK, lease, ABSENT, begun, now, 0, 0)
-        elif kind == LEASE_REVOKE:
+        elif kind == kinds.LEASE_REVOKE:
             note(loop, slot, DELETE, seen, lease, ABSENT, begun, ended, 0, 0)
 
 
 @kernel
-def ended(loop: Any, slot: int, outcome: Any, now: int) -> None:
+def ended(loop: Loop, slot: int, outcome: Outcome, now: int) -> None:
     """A request, or a step of it, has its outcome."""
     if outcome["code"] != 0:
         failed(loop, slot, int(outcome["code"]), int(outcome["store_revision"]), now)
@@ -235,15 +236,15 @@ def ended(loop: Any, slot: int, outcome: Any, now: int) -> None:
 
 
 @kernel
-def stands(loop: Any, slot: int, outcome: Any, now: int) -> None:
-    """A watch stands."""
+def watch_created(loop: Loop, slot: int, outcome: Outcome, now: int) -> None:
+    """A watch is established."""
     key, revision = int(loop.requests[slot]["key_index"]), int(outcome["store_revision"])
     note(loop, slot, WATCH, OK, key, ABSENT, now, now, revision, 0)
 
 
 @kernel
-def told(loop: Any, outcome: Any, now: int) -> None:
-    """A watch told of a write."""
+def watch_event(loop: Loop, outcome: Outcome, now: int) -> None:
+    """A watch reported a write."""
     slot = int(outcome["watcher"])
     if slot < 0 or outcome["code"] != 0:
         return
@@ -252,13 +253,13 @@ def told(loop: Any, outcome: Any, now: int) -> None:
 
 
 @kernel
-def rehearse(loop: Any, records: int) -> None:
+def rehearse(loop: Loop, records: int) -> None:
     """Write so many records, for ``cost_ns``."""
     for number in range(records):
         note(loop, 0, WRITE, OK, number, number, number, number, number, 0)
 
 
-def cost_ns(loop: Any) -> float:
+def cost_ns(loop: Loop) -> float:
     """CPU time that a load thread takes to write a record, measured now; no thread may be running."""
     count = min(len(loop.history), REHEARSED)
     loop.noted[TAKEN] = loop.noted[WRITTEN]
@@ -269,7 +270,7 @@ def cost_ns(loop: Any) -> float:
     return spent / count
 
 
-def take(ring: npt.NDArray[np.void], noted: npt.NDArray[np.int64]) -> npt.NDArray[np.void]:
+def take(ring: npt.NDArray[np.void], noted: Numbers) -> npt.NDArray[np.void]:
     """The records written to a ring since the last call; their places are free again."""
     taken, written = int(noted[TAKEN]), int(atomics.load(noted, WRITTEN))
     first = taken % len(ring)
@@ -328,9 +329,9 @@ class History:
     def rows(self) -> npt.NDArray[np.void]:
         """All of it: HISTORY[n]."""
         if self._file is None:
-            return np.concatenate(self._parts) if self._parts else np.zeros(0, HISTORY)
+            return np.concatenate(self._parts) if self._parts else new_table(HistoryRow, 0)
         if self.records == 0:
-            return np.zeros(0, HISTORY)
+            return new_table(HistoryRow, 0)
         return np.memmap(self._file, HISTORY, "r", shape=(self.records,))
 
     def close(self) -> None:
@@ -340,8 +341,8 @@ class History:
             self._file.close()
 
 
-def new_ring(is_kept: bool) -> tuple[npt.NDArray[np.void], npt.NDArray[np.int64]]:
+def new_ring(is_kept: bool) -> tuple[Table[HistoryRow], Numbers]:
     """The arrays Loop.history and Loop.noted; without a history as small as can be."""
-    ring = np.zeros(RING if is_kept else 1, HISTORY)
+    ring = new_table(HistoryRow, RING if is_kept else 1)
     ring["act"] = READ  # in memory from now on
     return ring, np.zeros(COUNTERS, np.int64)

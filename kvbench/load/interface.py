@@ -51,6 +51,9 @@ class LoadEngine(Protocol):
     def finish_phase(self) -> PhaseResult:
         """Wait for the threads and return the whole phase's result."""
 
+    def connections_per_address(self) -> dict[str, int]:
+        """How many load connections each address has."""
+
     def close(self) -> None:
         """Close every connection; safe to call twice."""
 

@@ -3,8 +3,8 @@
 from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
+from kvbench.jit.records import Numbers
 from kvbench.load.load_records import END_REASONS
 from kvbench.ops.results import COUNTS, SUMMED, PhaseResult
 from kvbench.stats import histograms
@@ -54,7 +54,7 @@ def _added(a: tuple[int, ...], b: tuple[int, ...]) -> tuple[int, ...]:
     return tuple(left + right for left, right in zip(a, b, strict=True)) if a and b else a or b
 
 
-def _spanning_sum(a: PhaseResult, b: PhaseResult, name: str, first: int, seconds: int) -> npt.NDArray[np.int64]:
+def _spanning_sum(a: PhaseResult, b: PhaseResult, name: str, first: int, seconds: int) -> Numbers:
     """Both results' array ``name``, added over the ``seconds`` seconds from ``first`` on."""
     total = np.zeros((seconds, *getattr(a, name).shape[1:]), np.int64)
     for result in (a, b):

@@ -1,25 +1,33 @@
 """Which request is next, and its bytes: from (seed, index) to OPERATION records and a payload."""
 
-from typing import Any
-
 from kvbench.client.dispatch import ETCD
 from kvbench.client.etcd_receive import SUMMED
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.load import history, keys, mix, values
-from kvbench.ops.kinds import Kind
+from kvbench.load.load_records import Request
+from kvbench.load.state import Loop
+from kvbench.ops.kinds import (
+    CAS,
+    INSERT,
+    LEASE_GRANT,
+    LEASE_KEEP_ALIVE,
+    LEASE_REVOKE,
+    MAKE_PARENT,
+    PUT,
+    RANGE,
+    READ_MODIFY_WRITE,
+    TXN,
+    WATCH,
+)
 from kvbench.rt import bitmap
-
-PUT, RANGE, CAS, TXN, WATCH = int(Kind.PUT), int(Kind.RANGE), int(Kind.CAS), int(Kind.TXN), int(Kind.WATCH)
-INSERT, READ_MODIFY_WRITE = int(Kind.INSERT), int(Kind.READ_MODIFY_WRITE)
-LEASE_GRANT, LEASE_KEEP_ALIVE = int(Kind.LEASE_GRANT), int(Kind.LEASE_KEEP_ALIVE)
-LEASE_REVOKE, MAKE_PARENT = int(Kind.LEASE_REVOKE), int(Kind.MAKE_PARENT)
 
 UNANSWERED_MAX = 100_000
 """Most INSERTs in a row without success that a read looks past: more than can be in flight."""
 
 
 @kernel
-def position_of(kinds: Any, kind: int) -> int:
+def position_of(kinds: Numbers, kind: int) -> int:
     """Where ``kind`` stands in the mix; 0 if it does not."""
     for position in range(len(kinds)):
         if kinds[position] == kind:
@@ -28,7 +36,7 @@ def position_of(kinds: Any, kind: int) -> int:
 
 
 @kernel
-def lease_operation(kinds: Any, operation: int, lease_id: int) -> int:
+def lease_operation(kinds: Numbers, operation: int, lease_id: int) -> int:
     """The lease operation that a client can do now: it grants when it holds none, and never holds two."""
     kind = kinds[operation]
     if lease_id == 0 and kind != LEASE_GRANT:
@@ -39,7 +47,7 @@ def lease_operation(kinds: Any, operation: int, lease_id: int) -> int:
 
 
 @kernel
-def answered_key(touched: Any, key_index: int, count: int) -> int:
+def answered_key(touched: Numbers, key_index: int, count: int) -> int:
     """``key_index``, or the next older key that was inserted with success: INSERTs are answered out of order, and some
     fail. The first ``count`` keys, which a preload writes, are taken to be there.
     """
@@ -50,25 +58,25 @@ def answered_key(touched: Any, key_index: int, count: int) -> int:
 
 
 @kernel
-def choose(loop: Any, choices: Any, slot: int, scheduled_ns: int) -> None:
+def choose(loop: Loop, slot: int, scheduled_ns: int) -> None:
     """Fill ``requests[slot]`` with the next request of this share: operation, key, index."""
     phase = loop.phase[0]
     request = loop.requests[slot]
     index = int(phase["index"])
     phase["index"] += phase["shares"]
-    operation = mix.choose(choices.mix, index)
-    kind = choices.mix.kinds[operation]
+    operation = mix.choose(loop.choices.mix, index)
+    kind = loop.choices.mix.kinds[operation]
     if LEASE_GRANT <= kind <= LEASE_REVOKE:
-        operation = lease_operation(choices.mix.kinds, operation, int(request["lease_id"]))
-        kind = choices.mix.kinds[operation]
+        operation = lease_operation(loop.choices.mix.kinds, operation, int(request["lease_id"]))
+        kind = loop.choices.mix.kinds[operation]
     if kind == INSERT:
         key_index = phase["insert_base"] + phase["inserted"] * phase["shares"] + phase["share"]
         phase["inserted"] += 1
     elif kind == MAKE_PARENT:
         key_index = index
     else:
-        count = int(choices.keyspace.fields[0]["count"])
-        key_index = keys.choose(choices.keyspace, index, max(int(phase["newest"]) + 1 - count, 0))
+        count = int(loop.choices.keyspace.fields[0]["count"])
+        key_index = keys.choose(loop.choices.keyspace, index, max(int(phase["newest"]) + 1 - count, 0))
         if key_index >= count:
             key_index = answered_key(loop.touched, key_index, count)
     request["scheduled_ns"] = scheduled_ns
@@ -90,14 +98,14 @@ def writes_value(kind: int, step: int) -> bool:
 
 
 @kernel
-def touch(loop: Any, key_index: int) -> None:
+def touch(loop: Loop, key_index: int) -> None:
     """Remember that a key was written."""
     if bitmap.change(loop.touched, key_index, 1):
         loop.phase[0]["touched"] += 1
 
 
 @kernel
-def insert_answered(loop: Any, key_index: int) -> None:
+def insert_answered(loop: Loop, key_index: int) -> None:
     """An INSERT succeeded: from now on its key may be read."""
     touch(loop, key_index)
     if key_index > loop.phase[0]["newest"]:
@@ -105,10 +113,10 @@ def insert_answered(loop: Any, key_index: int) -> None:
 
 
 @kernel
-def add_key(loop: Any, choices: Any, member: int, key_index: int, at: int) -> int:
+def add_key(loop: Loop, member: int, key_index: int, at: int) -> int:
     """Write the key of ``operations[member]`` at ``at``. Returns where the payload goes on."""
     operation = loop.operations[member]
-    length = keys.write_key(choices.keyspace, key_index, loop.payload, at)
+    length = keys.write_key(loop.choices.keyspace, key_index, loop.payload, at)
     operation["key_index"] = key_index
     operation["key_at"] = at
     operation["key_bytes"] = length
@@ -117,10 +125,10 @@ def add_key(loop: Any, choices: Any, member: int, key_index: int, at: int) -> in
 
 
 @kernel
-def add_value(loop: Any, choices: Any, member: int, stream: int, index: int, at: int, now: int) -> int:
+def add_value(loop: Loop, member: int, stream: int, index: int, at: int, now: int) -> int:
     """Write a fresh value for ``operations[member]``, stamped with the send time. Returns where the payload goes on."""
     operation = loop.operations[member]
-    length = values.write_value(choices.values, stream, index, loop.payload, at)
+    length = values.write_value(loop.choices.values, stream, index, loop.payload, at)
     if length >= values.STAMP_BYTES:
         values.stamp(loop.payload, at, now)
     operation["value_at"] = at
@@ -131,7 +139,7 @@ def add_value(loop: Any, choices: Any, member: int, stream: int, index: int, at:
 
 
 @kernel
-def build_range(loop: Any, choices: Any, key_index: int) -> None:
+def build_range(loop: Loop, key_index: int) -> None:
     """The keys of a range: the directory of ``key_index``, or all keys from it on when there are no directories.
 
     ZooKeeper, which lists a directory's children, gets the directory's path without its "/".
@@ -139,7 +147,7 @@ def build_range(loop: Any, choices: Any, key_index: int) -> None:
     operation = loop.operations[0]
     if loop.phase[0]["checked"] == 1:
         operation["step"] = SUMMED
-    keyspace = choices.keyspace
+    keyspace = loop.choices.keyspace
     directory = keys.directory_of(keyspace, key_index)
     slash = 1 if loop.phase[0]["protocol"] == ETCD else 0
     if slash == 1 and keyspace.fields[0]["fanout"] == 0:
@@ -155,37 +163,37 @@ def build_range(loop: Any, choices: Any, key_index: int) -> None:
 
 
 @kernel
-def build_directory(loop: Any, choices: Any, directory: int) -> None:
+def build_directory(loop: Loop, directory: int) -> None:
     """The key of a directory, for MAKE_PARENT."""
     operation = loop.operations[0]
     operation["key_index"] = directory
     operation["key_at"] = 0
-    operation["key_bytes"] = keys.write_directory(choices.keyspace, directory, loop.payload, 0, 0)
+    operation["key_bytes"] = keys.write_directory(loop.choices.keyspace, directory, loop.payload, 0, 0)
     operation["value_bytes"] = 0
 
 
 @kernel
-def build_transaction(loop: Any, choices: Any, request: Any, members: int, now: int) -> int:
+def build_transaction(loop: Loop, request: Request, members: int, now: int) -> int:
     """TXN: ``members`` puts of neighbouring keys behind the TXN record. Returns the number of records."""
     index, stamp_step = int(request["index"]), int(loop.phase[0]["stamp_step"])
     request["members"] = members
-    at = add_key(loop, choices, 0, int(request["key_index"]), 0)
+    at = add_key(loop, 0, int(request["key_index"]), 0)
     for member in range(1, members + 1):
         operation = loop.operations[member]
         operation["kind"] = PUT
         operation["step"] = 0
         operation["parent"] = 0
         operation["lease_id"] = 0
-        key_index = (int(request["key_index"]) + member - 1) % int(choices.keyspace.fields[0]["count"])
-        stream = values.seed_key(choices.values, member - 1)
-        at = add_key(loop, choices, member, key_index, at)
-        at = add_value(loop, choices, member, stream, index, at, now + (member - 1) * stamp_step)
+        key_index = (int(request["key_index"]) + member - 1) % int(loop.choices.keyspace.fields[0]["count"])
+        stream = values.seed_key(loop.choices.values, member - 1)
+        at = add_key(loop, member, key_index, at)
+        at = add_value(loop, member, stream, index, at, now + (member - 1) * stamp_step)
     loop.phase[0]["stamp"] += (members - 1) * stamp_step
     return members + 1
 
 
 @kernel
-def build(loop: Any, choices: Any, slot: int, now: int) -> int:
+def build(loop: Loop, slot: int, now: int) -> int:
     """Write ``operations`` and ``payload`` for the current step of a slot's request. Returns the number of records."""
     request = loop.requests[slot]
     operation = loop.operations[0]
@@ -203,16 +211,16 @@ def build(loop: Any, choices: Any, slot: int, now: int) -> int:
     operation["parent"] = -1
     if kind != WATCH:
         position = int(request["operation"])
-        operation["limit"] = choices.mix.limits[position]
-        operation["ttl_s"] = choices.mix.ttls_s[position]
+        operation["limit"] = loop.choices.mix.limits[position]
+        operation["ttl_s"] = loop.choices.mix.ttls_s[position]
         if kind == TXN:
-            return build_transaction(loop, choices, request, choices.mix.keys[position], now)
+            return build_transaction(loop, request, loop.choices.mix.keys[position], now)
     if kind == RANGE:
-        build_range(loop, choices, key_index)
+        build_range(loop, key_index)
     elif kind == MAKE_PARENT:
-        build_directory(loop, choices, key_index)
+        build_directory(loop, key_index)
     else:
-        at = add_key(loop, choices, 0, key_index, 0)
+        at = add_key(loop, 0, key_index, 0)
         if writes_value(kind, step):
-            add_value(loop, choices, 0, values.seed_key(choices.values, 0), int(request["index"]), at, now)
+            add_value(loop, 0, values.seed_key(loop.choices.values, 0), int(request["index"]), at, now)
     return 1

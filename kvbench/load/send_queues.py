@@ -1,12 +1,12 @@
 """Waiting lines: requests that are due but that their connection cannot take yet, first come, first served."""
 
-from typing import Any
-
 from kvbench.jit import kernel
+from kvbench.jit.records import Table
+from kvbench.load.load_records import Line, Request
 
 
 @kernel
-def push(lines: Any, requests: Any, connection: int, slot: int) -> None:
+def push(lines: Table[Line], requests: Table[Request], connection: int, slot: int) -> None:
     """Append ``slot`` to the line of ``connection``."""
     line = lines[connection]
     requests[slot]["next"] = -1
@@ -18,7 +18,7 @@ def push(lines: Any, requests: Any, connection: int, slot: int) -> None:
 
 
 @kernel
-def pop(lines: Any, requests: Any, connection: int) -> int:
+def pop(lines: Table[Line], requests: Table[Request], connection: int) -> int:
     """Take the first slot out of the line; -1 when it is empty."""
     line = lines[connection]
     slot = int(line["head"])
@@ -30,7 +30,7 @@ def pop(lines: Any, requests: Any, connection: int) -> int:
 
 
 @kernel
-def remove(lines: Any, requests: Any, connection: int, slot: int) -> bool:
+def remove(lines: Table[Line], requests: Table[Request], connection: int, slot: int) -> bool:
     """Take ``slot`` out of the middle of the line. Returns whether it was there. Walks the line."""
     line = lines[connection]
     before = -1

@@ -1,7 +1,6 @@
 """How a plan is divided: into load threads, processes or machines."""
 
-from typing import Any
-
+from kvbench.load.load_records import PhaseState
 from kvbench.load.plan import Operation, Phase, Plan
 from kvbench.ops.kinds import KIND_NAMES, Kind
 
@@ -28,7 +27,7 @@ def operation_names(operations: tuple[Operation, ...], watched: bool) -> tuple[s
     return (*names, KIND_NAMES[Kind.WATCH]) if watched else names
 
 
-def next_key(row: Any) -> int:
+def next_key(row: PhaseState) -> int:
     """The first key beyond those that a share's INSERTs were sent for. ``row``: its PHASE record."""
     inserted = int(row["inserted"])
     written = (inserted - 1) * int(row["shares"]) + int(row["share"]) + 1 if inserted else 0

@@ -3,7 +3,6 @@
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import cast
 
 import numpy as np
 import numpy.typing as npt
@@ -16,7 +15,7 @@ from kvbench.check.promises import LAST_LOOK, Judgement, judge
 from kvbench.check.proof import smallest, text_of
 from kvbench.load.engine import FastEngine
 from kvbench.load.history import LEASES, cost_ns
-from kvbench.load.interface import LoadEngine
+from kvbench.load.interface import EngineError, LoadEngine
 from kvbench.load.keys import new_keyspace, write_key
 from kvbench.load.plan import Operation, Phase, Plan
 from kvbench.measure import machine
@@ -75,7 +74,7 @@ class RunCheck:
         self, engine: LoadEngine, plan: Plan, spec: TargetSpec, addresses: list[str], label: str, display: Display
     ) -> None:
         """``addresses``: of every member. ``label``: the target, for people."""
-        self.engine = cast(FastEngine, engine)
+        self.engine = with_history(engine)
         self.plan = plan
         self.spec = spec
         self.undecided: list[str] = []
@@ -160,7 +159,7 @@ class RunCheck:
         """The time to live of leases, the shortest; ZooKeeper may grant less than was asked for."""
         asked = [float(each.ttl_s) for each in self.operations() if each.kind == Kind.LEASE_GRANT]
         for share in self.engine.shares if self.spec.store_kind.leases_are_sessions else ():
-            granted = share.clients.zookeeper.sessions["timeout_ms"]
+            granted = share.state.zookeeper.sessions["timeout_ms"]
             asked += (granted[granted > 0] / 1e3).tolist()
         return min(asked, default=0.0)
 
@@ -245,6 +244,13 @@ def failure_of(found: Checked, label: str, folder: Path) -> RunFailure | None:
     return RunFailure(code, f"{label}: {found.sentence}", f"see {folder / PROOF}")
 
 
+def with_history(engine: LoadEngine) -> FastEngine:
+    """The engine, if it is the one that records a history. Raises EngineError otherwise."""
+    if not isinstance(engine, FastEngine):
+        raise EngineError("check = true needs the fast engine, which records a history: use --engine fast")
+    return engine
+
+
 def keep_history(engine: LoadEngine, folder: Path) -> None:
     """A history that is too long for memory goes to ``folder``."""
-    cast(FastEngine, engine).history.folder = folder
+    with_history(engine).history.folder = folder

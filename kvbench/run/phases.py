@@ -3,11 +3,11 @@
 import time
 from collections import deque
 from dataclasses import dataclass, replace
-from typing import Any
 
 from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.writer import Writer
+from kvbench.control.interface import PodsEngine
 from kvbench.faults.injector import During
 from kvbench.load.interface import LoadEngine, Progress
 from kvbench.load.plan import Phase
@@ -56,7 +56,7 @@ class PhaseLoop:
         """
         watch = _Watch(self, phase)
         view = PhaseView(self.label, phase.name, phase.duration_s, phase.count)
-        view.pods = phase.measured and hasattr(self.engine, "figures")
+        view.pods = phase.measured and watch.pods is not None
         recent: deque[tuple[float, int]] = deque(maxlen=round(1 / POLL_S) + 1)
         with self.interruption.shielded():
             self.writer.phase_started(phase.name, measured=phase.measured, arrival=phase.arrival)
@@ -101,6 +101,7 @@ class _Watch:
     def __init__(self, loop: PhaseLoop, phase: Phase) -> None:
         self.loop = loop
         self.phase = phase
+        self.pods = loop.engine if isinstance(loop.engine, PodsEngine) else None
         self.failure: RunFailure | None = None
         self._polls = 0
         self._ended_at = 0.0
@@ -123,10 +124,10 @@ class _Watch:
 
     def note(self) -> None:
         """Write what the workload's own events have done."""
-        if self._disk_full:
+        if self.pods is None or self._disk_full:
             return
         try:
-            for event in getattr(self.loop.engine, "happened", list)():
+            for event in self.pods.happened():
                 self.loop.writer.event(**event)
         except ArtifactError as error:
             self._cannot_write(error)
@@ -160,13 +161,13 @@ class _Watch:
 
     def note_pods(self, end_ns: int = 0) -> None:
         """Write down the queue and the nodes of a measured phase that places pods. ``end_ns``: it ended then."""
-        read = getattr(self.loop.engine, "pods_now", None)
         now = time.monotonic_ns()
-        if read is None or not self.phase.measured or self._disk_full or (now < self._note_ns and not end_ns):
+        if self.pods is None or not self.phase.measured or self._disk_full or (now < self._note_ns and not end_ns):
             return
         t_ns, cpu_ns = max(self._noted_ns, min(now, end_ns or now)), time.thread_time_ns()
         try:
-            self.loop.writer.line(schema.PODS, {"t_ns": t_ns, "phase": self.phase.name, **read()})
+            if sample := self.pods.pods_now():
+                self.loop.writer.line(schema.PODS, {"t_ns": t_ns, "phase": self.phase.name, **sample})
         except ArtifactError as error:
             self._cannot_write(error)
         self._noted_ns = t_ns
@@ -179,7 +180,7 @@ class _Watch:
         self.note()
         if self._disk_full:
             return
-        figures: dict[str, Any] | None = getattr(self.loop.engine, "figures", dict)()
+        figures = None if self.pods is None else self.pods.figures()
         try:
             self.loop.writer.phase_finished(result)
             if figures:

@@ -30,7 +30,7 @@ def test_the_newest_keys_are_read_once_their_insert_is_answered(number: int, of:
     for now in range(1500):
         if free and random.random() < 0.6:
             slot = free.pop()
-            sending.issue(share.loop, share.choices, share.record, slot, now)
+            sending.issue(share.loop, slot, now)
             busy.append(slot)
             request = share.loop.requests[slot]
             if request["kind"] == Kind.GET:
@@ -42,9 +42,9 @@ def test_the_newest_keys_are_read_once_their_insert_is_answered(number: int, of:
             free.append(slot)
             request = share.loop.requests[slot]
             if request["kind"] == Kind.INSERT and random.random() < 0.2:
-                fail(share.loop, share.record, slot, int(ErrorCode.TIMEOUT), now)
+                fail(share.loop, slot, int(ErrorCode.TIMEOUT), now)
                 continue
-            complete(share.loop, share.record, slot, now)
+            complete(share.loop, slot, now)
             if request["kind"] == Kind.INSERT:
                 answered.add(int(request["key_index"]))
     assert len(read - set(range(PRELOADED))) > 50

@@ -1,22 +1,20 @@
 """The store as one thread sees it: connections for writes, and one more that lists and watches."""
 
 from enum import IntEnum
-from typing import Any, NamedTuple
+from typing import NamedTuple, TypedDict
 
 import numpy as np
-import numpy.typing as npt
 
 from kvbench.client import etcd, zookeeper
 from kvbench.client.dispatch import ETCD, ZOOKEEPER
 from kvbench.client.etcd_records import EtcdClient
 from kvbench.client.zookeeper_records import ZooKeeperClient
 from kvbench.jit import bundle
+from kvbench.jit.records import Buffer, Int64, Numbers, Table, dtype_of, new_table
 from kvbench.net.net_records import Net
 from kvbench.net.table import new_net
-from kvbench.ops.request_records import OPERATION, OUTCOME
+from kvbench.ops.request_records import Operation, Outcome
 from kvbench.rt import bitmap
-
-Column = npt.NDArray[Any]
 
 
 class Stage(IntEnum):
@@ -34,52 +32,54 @@ class Stage(IntEnum):
 
 IDLE, LISTING, SETTING, WATCHING = (int(stage) for stage in Stage)
 
-READER = np.dtype(
-    [
-        ("connection", np.int64),  # its own, behind those for writes
-        ("protocol", np.int64),
-        ("stage", np.int64),  # Stage
-        ("lists", np.int64),  # how often it had to list
-        ("revision", np.int64),  # etcd: of the list, later the last one seen
-        ("prefix_bytes", np.int64),  # what is read: text[:prefix_bytes]
-        ("end_bytes", np.int64),  # etcd: the first key beyond, at text[END_AT:]
-        ("start_bytes", np.int64),  # where the next page begins, at text[START_AT:]; ZooKeeper: a second folder, or 0
-        ("page", np.int64),  # most objects of a page, or of one read of ZooKeeper's
-        ("pages", np.int64),  # etcd: pages that are asked for and not complete
-        ("message", np.int64),  # etcd: 1: a message is being read
-        ("kind", np.int64),  # of its call: RANGE or WATCH
-        ("place", np.int64),  # its stream
-        ("in_pool", np.int64),  # where the message is: in the client's arena, else in rx
-        ("at", np.int64),
-        ("end", np.int64),
-        ("frame_at", np.int64),  # etcd: what is left of the frame at hand, in rx
-        ("frame_end", np.int64),
-        ("head", np.int64),  # ZooKeeper: reads[head:tail], modulo their number, are wanted
-        ("sent", np.int64),  # those before this one are under way
-        ("tail", np.int64),
-        ("listed", np.int64),  # the reads before this one belong to the list
-    ],
-    align=True,
-)
-"""What lists and watches. Positions in buffers hold until the connection is read from again."""
+
+class Reader(TypedDict):
+    """What lists and watches. Positions in buffers hold until the connection is read from again."""
+
+    connection: Int64  # its own, behind those for writes
+    protocol: Int64
+    stage: Int64  # Stage
+    lists: Int64  # how often it had to list
+    revision: Int64  # etcd: of the list, later the last one seen
+    prefix_bytes: Int64  # what is read: text[:prefix_bytes]
+    end_bytes: Int64  # etcd: the first key beyond, at text[END_AT:]
+    start_bytes: Int64  # where the next page begins, at text[START_AT:]; ZooKeeper: a second folder, or 0
+    page: Int64  # most objects of a page, or of one read of ZooKeeper's
+    pages: Int64  # etcd: pages that are asked for and not complete
+    message: Int64  # etcd: 1: a message is being read
+    kind: Int64  # of its call: RANGE or WATCH
+    place: Int64  # its stream
+    in_pool: Int64  # where the message is: in the client's arena, else in rx
+    at: Int64
+    end: Int64
+    frame_at: Int64  # etcd: what is left of the frame at hand, in rx
+    frame_end: Int64
+    head: Int64  # ZooKeeper: reads[head:tail], modulo their number, are wanted
+    sent: Int64  # those before this one are under way
+    tail: Int64
+    listed: Int64  # the reads before this one belong to the list
+
+
+READER = dtype_of(Reader)
 
 TEXT_MAX = 512
 """Longest key."""
 END_AT, START_AT = TEXT_MAX, 2 * TEXT_MAX
 
-FOUND = np.dtype(
-    [
-        ("key_at", np.int64),
-        ("key_bytes", np.int64),
-        ("value_at", np.int64),
-        ("value_bytes", np.int64),
-        ("revision", np.int64),  # what a write has to expect: etcd's mod revision, ZooKeeper's version + 1
-        ("deleted", np.int64),
-        ("where", np.int64),  # Where
-    ],
-    align=True,
-)
-"""An object as the store returned it."""
+
+class Found(TypedDict):
+    """An object as the store returned it."""
+
+    key_at: Int64
+    key_bytes: Int64
+    value_at: Int64
+    value_bytes: Int64
+    revision: Int64  # what a write has to expect: etcd's mod revision, ZooKeeper's version + 1
+    deleted: Int64
+    where: Int64  # Where
+
+
+FOUND = dtype_of(Found)
 
 
 class Where(IntEnum):
@@ -128,22 +128,21 @@ class Api(NamedTuple):
     zookeeper: ZooKeeperClient
     """The one not in use is as small as it can be."""
     net: Net
-    reader: Column
-    """READER[1]"""
-    text: Column
-    """uint8[3 * TEXT_MAX]: the reader's keys"""
-    found: Column
-    """FOUND[FOUND_MAX]: what the reader took last"""
-    reads: Column
-    """uint8[...]: ZooKeeper: paths to be read, READ_KEY_BYTES each"""
-    read_kinds: Column
-    """int64[...]: what each of them is"""
-    read_bytes: Column
-    """int64[...]: their lengths"""
-    operations: Column
-    """OPERATION[1]: the request being written"""
-    outcomes: Column
-    """OUTCOME[...]"""
+    reader: Table[Reader]
+    """[1]"""
+    text: Buffer
+    """[3 * TEXT_MAX]: the reader's keys"""
+    found: Table[Found]
+    """[FOUND_MAX]: what the reader took last"""
+    reads: Buffer
+    """ZooKeeper: paths to be read, READ_KEY_BYTES each"""
+    read_kinds: Numbers
+    """what each of them is"""
+    read_bytes: Numbers
+    """their lengths"""
+    operations: Table[Operation]
+    """[1]: the request being written"""
+    outcomes: Table[Outcome]
 
 
 def new_api(
@@ -171,7 +170,7 @@ def new_api(
     # ZooKeeper names all children of a node in one answer.
     rx_bytes = RX_BYTES if is_etcd else max(RX_BYTES, 1 << (objects * 64).bit_length())
     reads = 1 if is_etcd else max(2 * objects, 2 * READS_IN_FLIGHT)
-    reader, text = np.zeros(1, READER), np.zeros(3 * TEXT_MAX, np.uint8)
+    reader, text = new_table(Reader, 1), np.zeros(3 * TEXT_MAX, np.uint8)
     key = prefix.encode()
     end = key[:-1] + bytes([key[-1] + 1])
     if beside and is_etcd:
@@ -191,15 +190,15 @@ def new_api(
         if is_etcd
         else zookeeper.new_client(every, max(2 * slots // connections, READS_IN_FLIGHT), known, user=user,
                                   password=password),
-        net=new_net(every, addresses, rx_bytes, tx_bytes),
+        net=new_net(every, addresses, rx_bytes, tx_bytes, address_step=1),
         reader=reader,
         text=text,
-        found=np.zeros(FOUND_MAX, FOUND),
+        found=new_table(Found, FOUND_MAX),
         reads=np.zeros(reads * READ_KEY_BYTES, np.uint8),
         read_kinds=np.zeros(reads, np.int64),
         read_bytes=np.zeros(reads, np.int64),
-        operations=np.zeros(1, OPERATION),
-        outcomes=np.zeros(OUTCOMES + slots, OUTCOME),
+        operations=new_table(Operation, 1),
+        outcomes=new_table(Outcome, OUTCOMES + slots),
     )  # fmt: skip
 
 

@@ -1,16 +1,14 @@
 """Everything that the control plane's loop asks of the store, behind one function that is compiled once."""
 
 from enum import IntEnum
-from typing import Any
 
 from kvbench.client import dispatch
 from kvbench.client.dispatch import ETCD
 from kvbench.control.api import etcd, zookeeper
-from kvbench.control.api.api_records import IDLE
+from kvbench.control.api.api_records import IDLE, Api
 from kvbench.jit import entry, kernel
-from kvbench.ops.kinds import Kind
-
-CAS, PUT, DELETE = int(Kind.CAS), int(Kind.PUT), int(Kind.DELETE)
+from kvbench.jit.records import Buffer
+from kvbench.ops.kinds import DELETE
 
 
 class Call(IntEnum):
@@ -38,7 +36,7 @@ OPENED, SUBMIT, RECEIVE, TAKE, CANCEL, TICK, LOST, CLOSE = (int(what) for what i
 
 
 @entry
-def call(api: Any, what: int, connection: int, slot: int, payload: Any, now: int) -> int:
+def call(api: Api, what: int, connection: int, slot: int, payload: Buffer, now: int) -> int:
     """Do what a Call says. ``payload`` holds the keys and values of requests."""
     protocol = int(api.reader[0]["protocol"])
     net, first, second = api.net, api.etcd, api.zookeeper
@@ -63,7 +61,7 @@ def call(api: Any, what: int, connection: int, slot: int, payload: Any, now: int
 
 
 @kernel
-def take(api: Any, now: int) -> int:
+def take(api: Api, now: int) -> int:
     """The next objects. A connection that has just become ready begins its list."""
     reader = api.reader[0]
     count = etcd.take(api) if reader["protocol"] == ETCD else zookeeper.take(api, now)
@@ -77,7 +75,7 @@ def take(api: Any, now: int) -> int:
 
 
 @kernel
-def tick(api: Any, connection: int, now: int) -> int:
+def tick(api: Api, connection: int, now: int) -> int:
     """Pings. ZooKeeper's reader may have reads left for which there was no room."""
     reader = api.reader[0]
     if connection == reader["connection"] and reader["protocol"] != ETCD:
@@ -86,7 +84,7 @@ def tick(api: Any, connection: int, now: int) -> int:
 
 
 @kernel
-def lost(api: Any, connection: int, now: int) -> int:
+def lost(api: Api, connection: int, now: int) -> int:
     """Outcomes for what was on a connection; the reader has none, and begins anew."""
     reader = api.reader[0]
     protocol = int(reader["protocol"])
@@ -101,7 +99,7 @@ def lost(api: Any, connection: int, now: int) -> int:
 
 
 @kernel
-def write(api: Any, kind: int, expected: int, key_at: int, key_bytes: int, value_at: int, value_bytes: int) -> None:
+def write(api: Api, kind: int, expected: int, key_at: int, key_bytes: int, value_at: int, value_bytes: int) -> None:
     """Make ``operations[0]`` a write: CAS of an object at revision ``expected`` (0: it is new), PUT or DELETE.
 
     ZooKeeper's paths begin with a slash of their own.

@@ -3,10 +3,8 @@
 Objects are read where they came to lie, in the read buffer or in the client's arena; nothing is copied.
 """
 
-from typing import Any
-
 from kvbench.client.etcd_receive import on_headers
-from kvbench.client.etcd_submit import RANGE, WATCH, start_call, start_data
+from kvbench.client.etcd_submit import start_call, start_data
 from kvbench.control.api.api_records import (
     END_AT,
     IDLE,
@@ -18,9 +16,13 @@ from kvbench.control.api.api_records import (
     STREAM_ENDED,
     TEXT_MAX,
     WATCHING,
+    Api,
+    Found,
 )
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.net import table
+from kvbench.ops.kinds import RANGE, WATCH
 from kvbench.rt.buffer import copy
 from kvbench.wire import etcd_methods, etcd_requests, grpc, http2, http2_frames
 from kvbench.wire.etcd_responses import EVENT_DELETE, EVENTS, number_in
@@ -42,7 +44,7 @@ _KEY, _MOD_REVISION, _VALUE = 1 << 3 | BYTES, 3 << 3 | VARINT, 5 << 3 | BYTES
 
 
 @kernel
-def begin(api: Any) -> None:
+def begin(api: Api) -> None:
     """The connection is ready: list everything from the start."""
     reader = api.reader[0]
     reader["stage"] = LISTING
@@ -55,7 +57,7 @@ def begin(api: Any) -> None:
 
 
 @kernel
-def forget(api: Any) -> None:
+def forget(api: Api) -> None:
     """The connection is gone."""
     reader = api.reader[0]
     reader["stage"] = IDLE
@@ -65,7 +67,7 @@ def forget(api: Any) -> None:
 
 
 @kernel
-def send_page(api: Any) -> None:
+def send_page(api: Api) -> None:
     """Ask for the next page of the list, at the revision of the first one."""
     reader, net = api.reader[0], api.net
     connection = int(reader["connection"])
@@ -88,7 +90,7 @@ def send_page(api: Any) -> None:
 
 
 @kernel
-def send_watch(api: Any) -> None:
+def send_watch(api: Api) -> None:
     """Ask for all that changes from the list's revision on."""
     reader, net = api.reader[0], api.net
     connection = int(reader["connection"])
@@ -108,7 +110,7 @@ def send_watch(api: Any) -> None:
 
 
 @kernel
-def take(api: Any) -> int:
+def take(api: Api) -> int:
     """Fill ``found`` with the next objects. Returns how many, 0: no more came, or a negative code: break it."""
     reader = api.reader[0]
     while True:
@@ -132,7 +134,7 @@ def take(api: Any) -> int:
 
 
 @kernel
-def look_ahead(api: Any, buf: Any) -> int:
+def look_ahead(api: Api, buf: Buffer) -> int:
     """Ask for the next page before the objects of this one are read: the server works meanwhile. Returns 0, or a
     negative code.
     """
@@ -156,7 +158,7 @@ def look_ahead(api: Any, buf: Any) -> int:
 
 
 @kernel
-def end_message(api: Any) -> None:
+def end_message(api: Api) -> None:
     """All of the message at hand was read."""
     reader, client = api.reader[0], api.etcd
     reader["message"] = 0
@@ -166,7 +168,7 @@ def end_message(api: Any) -> None:
 
 
 @kernel
-def next_message(api: Any) -> int:
+def next_message(api: Api) -> int:
     """Go on to the next message. Returns 1, 0: none is complete, or a negative code."""
     reader, client, net = api.reader[0], api.etcd, api.net
     connection = int(reader["connection"])
@@ -215,7 +217,7 @@ def next_message(api: Any) -> int:
 
 
 @kernel
-def on_end(api: Any, outcomes: int) -> int:
+def on_end(api: Api, outcomes: int) -> int:
     """Headers came, or trailers that ended a call: a page of the list is complete. Returns 0, or STREAM_ENDED."""
     if outcomes == 0:
         return 0
@@ -229,7 +231,7 @@ def on_end(api: Any, outcomes: int) -> int:
 
 
 @kernel
-def read_objects(api: Any, buf: Any, where: int) -> int:
+def read_objects(api: Api, buf: Buffer, where: int) -> int:
     """Objects of the message at hand. Returns how many, 0: it has no more, or a negative code."""
     reader, found = api.reader[0], api.found
     at, end, is_list = int(reader["at"]), int(reader["end"]), reader["kind"] == RANGE
@@ -256,7 +258,7 @@ def read_objects(api: Any, buf: Any, where: int) -> int:
 
 
 @kernel
-def note_start(api: Any, buf: Any, last: Any) -> None:
+def note_start(api: Api, buf: Buffer, last: Found) -> None:
     """The next page begins with the first key behind the last one."""
     reader = api.reader[0]
     size = min(int(last["key_bytes"]), TEXT_MAX - 1)
@@ -266,7 +268,7 @@ def note_start(api: Any, buf: Any, last: Any) -> None:
 
 
 @kernel
-def read_event(buf: Any, at: int, end: int, into: Any, where: int) -> None:
+def read_event(buf: Buffer, at: int, end: int, into: Found, where: int) -> None:
     """One change."""
     deleted = 0
     while at < end:
@@ -281,7 +283,7 @@ def read_event(buf: Any, at: int, end: int, into: Any, where: int) -> None:
 
 
 @kernel
-def read_key_value(buf: Any, at: int, end: int, into: Any, where: int) -> None:
+def read_key_value(buf: Buffer, at: int, end: int, into: Found, where: int) -> None:
     """Where an object's parts are."""
     into["key_bytes"] = 0
     into["value_bytes"] = 0

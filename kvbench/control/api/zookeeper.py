@@ -4,8 +4,6 @@ The watch is set first, then every object is listed and read; what changes meanw
 in the order in which they were asked for, and so is what belongs to them in ``reads``, a ring.
 """
 
-from typing import Any
-
 from kvbench.client.zookeeper_queue import answered, finish, next_xid, push, write_position, written
 from kvbench.client.zookeeper_receive import answer
 from kvbench.client.zookeeper_records import ATTACHED, AUTHENTICATING, CHILDREN, READ
@@ -21,8 +19,11 @@ from kvbench.control.api.api_records import (
     STREAM_ENDED,
     TOO_MANY_READS,
     WATCHING,
+    Api,
 )
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
+from kvbench.ops.kinds import WATCH
 from kvbench.rt.buffer import copy
 from kvbench.wire import jute, zookeeper_replies, zookeeper_requests
 
@@ -31,12 +32,10 @@ SETTING_WATCH, READ_MANY = 20, 21
 """As the action of a request in flight, beside those of the client. The number of reads is its step then."""
 OBJECT, FOLDER, ROOT = 0, 1, 2
 """What is to be read: an object's data, the names in a folder, the folders' names."""
-KIND = 8
-"""Of the requests, as the client's queue wants one: a watch."""
 
 
 @kernel
-def begin(api: Any) -> None:
+def begin(api: Api) -> None:
     """The session is open: set the watch, and list all folders."""
     reader = api.reader[0]
     reader["stage"] = LISTING
@@ -56,7 +55,7 @@ def begin(api: Any) -> None:
 
 
 @kernel
-def set_watch(api: Any, at: int, size: int) -> None:
+def set_watch(api: Api, at: int, size: int) -> None:
     """Watch everything below the folder that ``text`` has at a position."""
     connection, net = int(api.reader[0]["connection"]), api.net
     state, ring_size = api.zookeeper.sessions[connection], api.zookeeper.ring_size
@@ -67,18 +66,18 @@ def set_watch(api: Any, at: int, size: int) -> None:
     end = zookeeper_requests.write_versioned(
         net.tx, to, next_xid(state), ADD_WATCH, api.text, at + 1, size - 1, PERSISTENT_RECURSIVE
     )
-    push(api.zookeeper.ring, connection * ring_size, ring_size - 1, state, SETTING_WATCH, 0, KIND, 0, 0)
+    push(api.zookeeper.ring, connection * ring_size, ring_size - 1, state, SETTING_WATCH, 0, WATCH, 0, 0)
     written(net, connection, end)
 
 
 @kernel
-def forget(api: Any) -> None:
+def forget(api: Api) -> None:
     """The connection is gone."""
     api.reader[0]["stage"] = IDLE
 
 
 @kernel
-def want(api: Any, kind: int, source: Any, key_at: int, key_bytes: int) -> int:
+def want(api: Api, kind: int, source: Buffer, key_at: int, key_bytes: int) -> int:
     """Note a path to be read. Returns 0, or TOO_MANY_READS."""
     reader, places = api.reader[0], len(api.read_kinds)
     if reader["tail"] - reader["head"] >= places or key_bytes > READ_KEY_BYTES:
@@ -92,7 +91,7 @@ def want(api: Any, kind: int, source: Any, key_at: int, key_bytes: int) -> int:
 
 
 @kernel
-def ask(api: Any) -> None:
+def ask(api: Api) -> None:
     """Send as many reads as there is room for."""
     reader, net, client = api.reader[0], api.net, api.zookeeper
     connection, places = int(reader["connection"]), len(api.read_kinds)
@@ -115,13 +114,13 @@ def ask(api: Any) -> None:
         key_at = place * READ_KEY_BYTES + 1
         end = zookeeper_requests.write_get(net.tx, at, next_xid(state), kind, api.reads, key_at, size, 0)
         ring_size = client.ring_size
-        push(client.ring, connection * ring_size, ring_size - 1, state, action, 0, KIND, 0, place)
+        push(client.ring, connection * ring_size, ring_size - 1, state, action, 0, WATCH, 0, place)
         written(net, connection, end)
         reader["sent"] += 1
 
 
 @kernel
-def count_objects(api: Any) -> int:
+def count_objects(api: Api) -> int:
     """How many of the reads that are next can go together."""
     reader, places = api.reader[0], len(api.read_kinds)
     most = min(int(reader["tail"] - reader["sent"]), int(reader["page"]))
@@ -132,7 +131,7 @@ def count_objects(api: Any) -> int:
 
 
 @kernel
-def ask_many(api: Any, count: int) -> bool:
+def ask_many(api: Api, count: int) -> bool:
     """Send the next reads, all of objects, as one request. Returns whether there was room for it."""
     reader, net, client = api.reader[0], api.net, api.zookeeper
     connection, places = int(reader["connection"]), len(api.read_kinds)
@@ -150,14 +149,14 @@ def ask_many(api: Any, count: int) -> bool:
         net.tx[end] = 0
         end += 1
     end = jute.finish_frame(net.tx, at, zookeeper_requests.write_multi_end(net.tx, end))
-    push(client.ring, connection * client.ring_size, client.ring_size - 1, state, READ_MANY, 0, KIND, count, first)
+    push(client.ring, connection * client.ring_size, client.ring_size - 1, state, READ_MANY, 0, WATCH, count, first)
     written(net, connection, end)
     reader["sent"] += count
     return True
 
 
 @kernel
-def take(api: Any, now: int) -> int:
+def take(api: Api, now: int) -> int:
     """Fill ``found`` with the next objects. Returns how many, 0: no more came, or a negative code: break the
     connection.
     """
@@ -186,7 +185,7 @@ def take(api: Any, now: int) -> int:
 
 
 @kernel
-def on_frame(api: Any, at: int, end: int) -> int:
+def on_frame(api: Api, at: int, end: int) -> int:
     """A notification, or the answer to the oldest read. Returns the number of objects in ``found``, or a negative
     code.
     """
@@ -239,7 +238,7 @@ def on_frame(api: Any, at: int, end: int) -> int:
 
 
 @kernel
-def on_many(api: Any, first: int, count: int, at: int, end: int) -> int:
+def on_many(api: Api, first: int, count: int, at: int, end: int) -> int:
     """The objects that were asked for together, but for those that are gone. Returns their number, or a JuteError."""
     rx, places, taken = api.net.rx, len(api.read_kinds), 0
     for number in range(count):
@@ -266,7 +265,7 @@ def on_many(api: Any, first: int, count: int, at: int, end: int) -> int:
 
 
 @kernel
-def on_names(api: Any, place: int, at: int) -> int:
+def on_names(api: Api, place: int, at: int) -> int:
     """The names in a folder, each of which is to be read. Returns 0, or TOO_MANY_READS."""
     reader, rx = api.reader[0], api.net.rx
     kind, folder_bytes = int(api.read_kinds[place]), int(api.read_bytes[place])
@@ -289,7 +288,7 @@ def on_names(api: Any, place: int, at: int) -> int:
 
 
 @kernel
-def on_notification(api: Any, at: int, end: int) -> int:
+def on_notification(api: Api, at: int, end: int) -> int:
     """An object changed, which is to be read, or is gone."""
     event, rx = api.zookeeper.reply[0], api.net.rx
     size = zookeeper_replies.decode_event(rx, at, end, event)

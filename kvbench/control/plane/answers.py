@@ -1,7 +1,5 @@
 """What follows from each answer of the store."""
 
-from typing import Any
-
 from kvbench.control.plane import cache, creating, informer, kubelets, leaving, placing, requests
 from kvbench.control.plane.plane_records import (
     BIND,
@@ -16,6 +14,9 @@ from kvbench.control.plane.plane_records import (
     REFUSE,
     REPORT,
     STALE,
+    PhaseState,
+    Plane,
+    Request,
 )
 from kvbench.control.plane.requests import ANY_REVISION, COMPARE_FAILED
 from kvbench.jit import kernel
@@ -29,7 +30,7 @@ PAUSE_NS = 10_000_000
 
 
 @kernel
-def handle(plane: Any, state: Any, record: Any, slot: int, code: int, revision: int, now: int) -> None:
+def handle(plane: Plane, slot: int, code: int, revision: int, now: int) -> None:
     """A request was answered with ``code``; ``revision`` is then the object's."""
     phase, request = plane.phase[0], plane.requests[slot]
     kind, entry, buffer = int(request["kind"]), int(request["entry"]), int(request["buffer"])
@@ -38,9 +39,9 @@ def handle(plane: Any, state: Any, record: Any, slot: int, code: int, revision: 
     phase["last_ns"] = now
     scheduled, sent = int(request["scheduled_ns"]), int(request["sent_ns"])
     if code == 0:
-        recorder.record(record, operation, scheduled, sent, max(now, sent))
+        recorder.record(plane.record, operation, scheduled, sent, max(now, sent))
     else:
-        recorder.record_error(record, operation, code, scheduled, now)
+        recorder.record_error(plane.record, operation, code, scheduled, now)
         if code == RESOURCE_EXHAUSTED:
             phase["full"] = 1
             phase["stopping"] = max(int(phase["stopping"]), 2)
@@ -57,14 +58,14 @@ def handle(plane: Any, state: Any, record: Any, slot: int, code: int, revision: 
         on_created(phase, request, code)
     elif kind == BIND:
         # The buffer is the pod's.
-        on_bound(plane, state, entry, int(request["expected"]), code, now)
+        on_bound(plane, entry, int(request["expected"]), code, now)
         return
     elif kind == REFUSE:
         plane.entries[entry]["requests"] -= 1
         if code == 0:
             phase["refused"] += 1
-            spec = int(state.pods.spec[entry])
-            creating.replace(plane, record, entry, buffer, int(request["key_bytes"]), spec, -1, now)
+            spec = int(plane.sched.pods.spec[entry])
+            creating.replace(plane, entry, buffer, int(request["key_bytes"]), spec, -1, now)
             return
     elif kind == REPORT:
         plane.entries[entry]["requests"] -= 1
@@ -79,17 +80,17 @@ def handle(plane: Any, state: Any, record: Any, slot: int, code: int, revision: 
         phase["wide"] += 1
         return
     elif kind == DRAIN or kind == MARK:
-        leaving.on_answer(plane, state, record, slot, code, now)
+        leaving.on_answer(plane, slot, code, now)
         return
     elif kind == DELETE:
         after_deletion(plane, entry)
     elif kind == EVICT:
-        on_evicted(plane, record, entry, int(request["for_entry"]), now)
+        on_evicted(plane, entry, int(request["for_entry"]), now)
     cache.give_buffer(plane, buffer)
 
 
 @kernel
-def wants_again(kind: int, request: Any) -> bool:
+def wants_again(kind: int, request: Request) -> bool:
     """Whether a request that failed for no fault of its own is sent again: else something would be lost for good."""
     if kind == NODE:
         return bool(request["expected"] == 0)
@@ -97,7 +98,7 @@ def wants_again(kind: int, request: Any) -> bool:
 
 
 @kernel
-def on_created(phase: Any, request: Any, code: int) -> None:
+def on_created(phase: PhaseState, request: Request, code: int) -> None:
     """A pod is there, or its key is taken: by an earlier try whose answer was lost, or by somebody else."""
     if request["entry"] != creating.ORIGINAL:
         return
@@ -109,7 +110,7 @@ def on_created(phase: Any, request: Any, code: int) -> None:
 
 
 @kernel
-def on_bound(plane: Any, state: Any, entry: int, expected: int, code: int, now: int) -> None:
+def on_bound(plane: Plane, entry: int, expected: int, code: int, now: int) -> None:
     """The answer to a binding. A race that was lost is run again, unless the pod has its node."""
     phase, known = plane.phase[0], plane.entries[entry]
     known["requests"] -= 1
@@ -120,9 +121,9 @@ def on_bound(plane: Any, state: Any, entry: int, expected: int, code: int, now: 
     elif code == COMPARE_FAILED:
         phase["conflicts"] += 1
     if code != 0 and known["state"] == BINDING:
-        informer.take_away(plane, state, entry)
+        informer.take_away(plane, entry)
         if code != COMPARE_FAILED or known["revision"] > expected:
-            cache.enqueue(plane, entry, informer.level_of(plane, state, entry))
+            cache.enqueue(plane, entry, informer.level_of(plane, entry))
         else:
             known["state"] = STALE
     if known["gone"] == 1:
@@ -130,7 +131,7 @@ def on_bound(plane: Any, state: Any, entry: int, expected: int, code: int, now: 
 
 
 @kernel
-def after_deletion(plane: Any, entry: int) -> None:
+def after_deletion(plane: Plane, entry: int) -> None:
     """The watch says that a pod is gone; its place is free once no request is under way for it."""
     known = plane.entries[entry]
     known["requests"] -= 1
@@ -139,7 +140,7 @@ def after_deletion(plane: Any, entry: int) -> None:
 
 
 @kernel
-def on_evicted(plane: Any, record: Any, victim: int, entry: int, now: int) -> None:
+def on_evicted(plane: Plane, victim: int, entry: int, now: int) -> None:
     """A pod has given way; when it was the last, the one that it gave way to is bound."""
     after_deletion(plane, victim)
     known = plane.entries[entry]
@@ -148,4 +149,4 @@ def on_evicted(plane: Any, record: Any, victim: int, entry: int, now: int) -> No
     if known["gone"] == 1:
         cache.forget(plane, entry)
     elif known["awaits"] == 0 and known["state"] == BINDING:
-        placing.bind(plane, record, entry, now)
+        placing.bind(plane, entry, now)

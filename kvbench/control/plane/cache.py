@@ -1,9 +1,8 @@
 """What a thread knows of the pods in the store: by key, with the queue of those that have no node."""
 
-from typing import Any
-
-from kvbench.control.plane.plane_records import FREE, PENDING, UNFIT
+from kvbench.control.plane.plane_records import FREE, PENDING, UNFIT, Plane
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes
 
@@ -11,7 +10,7 @@ PATIENCE_NS = 1_000_000_000
 
 
 @kernel
-def find(plane: Any, hashed: int, keys: Any, at: int, size: int) -> int:
+def find(plane: Plane, hashed: int, keys: Buffer, at: int, size: int) -> int:
     """The entry of a key, or -1."""
     mask, room = len(plane.by_key) - 1, int(plane.phase[0]["key_room"])
     place = hashed & mask
@@ -25,7 +24,7 @@ def find(plane: Any, hashed: int, keys: Any, at: int, size: int) -> int:
 
 
 @kernel
-def add(plane: Any, hashed: int, keys: Any, at: int, size: int) -> int:
+def add(plane: Plane, hashed: int, keys: Buffer, at: int, size: int) -> int:
     """A new entry for a key, or -1: there is no room."""
     phase = plane.phase[0]
     if phase["entries"] == 0 or size > phase["key_room"]:
@@ -60,7 +59,7 @@ def add(plane: Any, hashed: int, keys: Any, at: int, size: int) -> int:
 
 
 @kernel
-def remove(plane: Any, entry: int) -> None:
+def remove(plane: Plane, entry: int) -> None:
     """Forget a key. Those behind it that had to give way to others move up."""
     mask, index = len(plane.by_key) - 1, plane.by_key
     hole = int(plane.entries[entry]["hash"]) & mask
@@ -86,13 +85,13 @@ def remove(plane: Any, entry: int) -> None:
 
 
 @kernel
-def hash_key(keys: Any, at: int, size: int) -> int:
+def hash_key(keys: Buffer, at: int, size: int) -> int:
     """What ``find`` and ``add`` want."""
     return hash_bytes(keys, at, size, 0)
 
 
 @kernel
-def take_buffer(plane: Any) -> int:
+def take_buffer(plane: Plane) -> int:
     """Room for a key and its object, or -1."""
     phase = plane.phase[0]
     if phase["buffers"] == 0:
@@ -102,7 +101,7 @@ def take_buffer(plane: Any) -> int:
 
 
 @kernel
-def give_buffer(plane: Any, buffer: int) -> None:
+def give_buffer(plane: Plane, buffer: int) -> None:
     """Take it back."""
     phase = plane.phase[0]
     plane.free_buffers[phase["buffers"]] = buffer
@@ -110,7 +109,7 @@ def give_buffer(plane: Any, buffer: int) -> None:
 
 
 @kernel
-def release_buffer(plane: Any, entry: int) -> None:
+def release_buffer(plane: Plane, entry: int) -> None:
     """A pod's object is not needed any more."""
     known = plane.entries[entry]
     if known["buffer"] >= 0:
@@ -119,7 +118,7 @@ def release_buffer(plane: Any, entry: int) -> None:
 
 
 @kernel
-def enqueue(plane: Any, entry: int, level: int) -> None:
+def enqueue(plane: Plane, entry: int, level: int) -> None:
     """Put a pod at the end of the queue of its priority; once, however often it is asked for."""
     known, row = plane.entries[entry], plane.levels[level]
     known["state"] = PENDING
@@ -136,7 +135,7 @@ def enqueue(plane: Any, entry: int, level: int) -> None:
 
 
 @kernel
-def dequeue(plane: Any, now: int) -> int:
+def dequeue(plane: Plane, now: int) -> int:
     """The pod whose turn it is, or -1. Some that are found in the queue have got a node, or are gone, meanwhile.
 
     Among several schedulers each pod has one that takes it at once; the others do when it has waited for long.
@@ -161,7 +160,7 @@ def dequeue(plane: Any, now: int) -> int:
 
 
 @kernel
-def put_aside(plane: Any, entry: int) -> None:
+def put_aside(plane: Plane, entry: int) -> None:
     """A pod fits nowhere as things are."""
     phase, known = plane.phase[0], plane.entries[entry]
     known["state"] = UNFIT
@@ -172,7 +171,7 @@ def put_aside(plane: Any, entry: int) -> None:
 
 
 @kernel
-def bring_back(plane: Any) -> int:
+def bring_back(plane: Plane) -> int:
     """A pod that was put aside, taken from there, or -1: none is."""
     phase = plane.phase[0]
     entry = int(phase["unfit_head"])
@@ -184,7 +183,7 @@ def bring_back(plane: Any) -> int:
 
 
 @kernel
-def forget(plane: Any, entry: int) -> None:
+def forget(plane: Plane, entry: int) -> None:
     """A pod is gone from the store: from here too, as soon as no list has it and no request is under way for it."""
     known = plane.entries[entry]
     known["gone"] = 1

@@ -4,8 +4,6 @@ A kubelet keeps its own books of the pods that it was given. Two schedulers that
 more than it has room for; it then refuses the pod, as the real one does (OutOfcpu), and the pod is replaced.
 """
 
-from typing import Any
-
 import numpy as np
 
 from kvbench.control.plane import cache, nodes, objects, replacements, requests
@@ -24,8 +22,10 @@ from kvbench.control.plane.plane_records import (
     UNSAID,
     WAITING_FOR_NODE,
     WANTED,
+    Plane,
 )
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.load import recorder
 from kvbench.rt.buffer import copy
 
@@ -52,44 +52,44 @@ EVENT_BYTES = 700
 
 
 @kernel
-def lacks(plane: Any, state: Any, entry: int) -> int:
+def lacks(plane: Plane, entry: int) -> int:
     """The resource of which a pod's node has too little, their number when it has no place left, one more when it is
     cordoned; -1: the pod fits.
     """
     phase = plane.phase[0]
-    node, spec = int(plane.entries[entry]["node"]), int(state.pods.spec[entry])
+    node, spec = int(plane.entries[entry]["node"]), int(plane.sched.pods.spec[entry])
     resources, count = int(phase["resources"]), len(plane.kubelets)
     if plane.kubelets[node]["state"] == DRAINED:
         return resources + 1
     for resource in range(resources):
-        request = state.specs.request[spec * resources + resource]
+        request = plane.sched.specs.request[spec * resources + resource]
         used = plane.used[node * resources + resource]
-        if request > 0 and used + request > state.nodes.allocatable[resource * count + node]:
+        if request > 0 and used + request > plane.sched.nodes.allocatable[resource * count + node]:
             return resource
-    return resources if plane.kubelets[node]["pods"] >= state.nodes.pods_max[node] else -1
+    return resources if plane.kubelets[node]["pods"] >= plane.sched.nodes.pods_max[node] else -1
 
 
 @kernel
-def count(plane: Any, state: Any, entry: int, sign: int) -> None:
+def count(plane: Plane, entry: int, sign: int) -> None:
     """Add a pod to its node's books, or take it out."""
-    node, spec = int(plane.entries[entry]["node"]), int(state.pods.spec[entry])
+    node, spec = int(plane.entries[entry]["node"]), int(plane.sched.pods.spec[entry])
     resources = int(plane.phase[0]["resources"])
     for resource in range(resources):
-        plane.used[node * resources + resource] += sign * state.specs.request[spec * resources + resource]
+        plane.used[node * resources + resource] += sign * plane.sched.specs.request[spec * resources + resource]
     plane.kubelets[node]["pods"] += sign
 
 
 @kernel
-def drop(plane: Any, state: Any, entry: int) -> None:
+def drop(plane: Plane, entry: int) -> None:
     """A pod has ended or was deleted."""
     known = plane.entries[entry]
     if known["accepted"] == 1:
-        count(plane, state, entry, -1)
+        count(plane, entry, -1)
         known["accepted"] = 0
 
 
 @kernel
-def on_bound(plane: Any, state: Any, record: Any, entry: int, values: Any, at: int, size: int, now: int) -> None:
+def on_bound(plane: Plane, entry: int, values: Buffer, at: int, size: int, now: int) -> None:
     """A pod was given to its node, or its object has changed there."""
     phase, known = plane.phase[0], plane.entries[entry]
     kubelet = plane.kubelets[int(known["node"])]
@@ -103,32 +103,32 @@ def on_bound(plane: Any, state: Any, record: Any, entry: int, values: Any, at: i
     if known["fate"] != NONE:
         return
     if known["accepted"] == 0:
-        lacking = lacks(plane, state, entry)
+        lacking = lacks(plane, entry)
         if lacking >= 0:
             plane.refusals[lacking] += 1
             if kubelet["state"] == DRAINED:
                 plane.incidents[int(kubelet["event"]) - 1]["late"] += 1
-            write(plane, record, REFUSE, objects.FAILED, entry, values, at, size, now)
+            write(plane, REFUSE, objects.FAILED, entry, values, at, size, now)
             return
         known["accepted"] = 1
-        count(plane, state, entry, 1)
+        count(plane, entry, 1)
         phase["placed"] += 1
         if kubelet["event"] > 0 and kubelet["state"] == HERE:
             incident = plane.incidents[int(kubelet["event"]) - 1]
             incident["first_ns"] = now if incident["first_ns"] == 0 else incident["first_ns"]
         whole, created = int(plane.operation_of[len(plane.operation_of) - 1]), int(known["created_ns"])
-        recorder.record(record, whole, created, created, max(now, created))
+        recorder.record(plane.record, whole, created, created, max(now, created))
         for number in range(int(phase["events"])):
-            tell(plane, record, entry, number, now)
+            tell(plane, entry, number, now)
     if known["reports"] < phase["reports"]:
         known["reports"] += 1
-        if write(plane, record, REPORT, objects.RUNNING, entry, values, at, size, now):
+        if write(plane, REPORT, objects.RUNNING, entry, values, at, size, now):
             return
     settle(plane, entry, now)
 
 
 @kernel
-def settle(plane: Any, entry: int, now: int) -> None:
+def settle(plane: Plane, entry: int, now: int) -> None:
     """The pod runs: its creator may make another one."""
     phase, known = plane.phase[0], plane.entries[entry]
     if known["settled"] == 1:
@@ -144,9 +144,7 @@ def settle(plane: Any, entry: int, now: int) -> None:
 
 
 @kernel
-def write(
-    plane: Any, record: Any, kind: int, status: int, entry: int, values: Any, at: int, size: int, now: int
-) -> bool:
+def write(plane: Plane, kind: int, status: int, entry: int, values: Buffer, at: int, size: int, now: int) -> bool:
     """Write a pod's object back with another phase. Returns whether there was room for that."""
     phase, known = plane.phase[0], plane.entries[entry]
     buffer = cache.take_buffer(plane)
@@ -159,13 +157,13 @@ def write(
     begin = buffer * int(phase["buffer_bytes"]) + int(phase["key_room"])
     copy(plane.arena, begin, values, at, size)
     objects.set_phase(plane.arena, begin, status)
-    requests.prepare(plane, record, kind, entry, buffer, key_bytes, size, int(known["revision"]), now)
+    requests.prepare(plane, kind, entry, buffer, key_bytes, size, int(known["revision"]), now)
     known["requests"] += 1
     return True
 
 
 @kernel
-def tell(plane: Any, record: Any, entry: int, number: int, now: int) -> None:
+def tell(plane: Plane, entry: int, number: int, now: int) -> None:
     """An event about a pod."""
     phase = plane.phase[0]
     if phase["slots"] == 0:
@@ -185,11 +183,11 @@ def tell(plane: Any, record: Any, entry: int, number: int, now: int) -> None:
     rest = EVENT_BYTES - _EVENT_TEXT_BYTES - _CLOSING_BYTES
     copy(plane.arena, begin + _EVENT_TEXT_BYTES, plane.filler, now & (objects.FILLER_PLACES - 1), rest)
     copy(plane.arena, begin + _EVENT_TEXT_BYTES + rest, _CLOSING, 0, _CLOSING_BYTES)
-    requests.prepare(plane, record, EVENT, -1, buffer, end - key_at, EVENT_BYTES, 0, now)
+    requests.prepare(plane, EVENT, -1, buffer, end - key_at, EVENT_BYTES, 0, now)
 
 
 @kernel
-def write_lease(plane: Any, record: Any, node: int, now: int) -> bool:
+def write_lease(plane: Plane, node: int, now: int) -> bool:
     """Renew a node's lease, or create it. Returns whether there was room for that."""
     phase, kubelet, arena = plane.phase[0], plane.kubelets[node], plane.arena
     if phase["slots"] == 0:
@@ -210,12 +208,12 @@ def write_lease(plane: Any, record: Any, node: int, now: int) -> bool:
     copy(arena, at + name_bytes, _CLOSING, 0, _CLOSING_BYTES)
     size = at + name_bytes + _CLOSING_BYTES - begin
     revision = int(kubelet["lease_revision"])
-    requests.prepare(plane, record, LEASE, node, buffer, _LEASES_BYTES + name_bytes, size, revision, now)
+    requests.prepare(plane, LEASE, node, buffer, _LEASES_BYTES + name_bytes, size, revision, now)
     return True
 
 
 @kernel
-def write_status(plane: Any, record: Any, node: int, now: int) -> bool:
+def write_status(plane: Plane, node: int, now: int) -> bool:
     """Write a node's object, unless that is under way. Returns whether there was room for it."""
     phase, kubelet, arena = plane.phase[0], plane.kubelets[node], plane.arena
     if kubelet["writing"] == 1:
@@ -238,7 +236,7 @@ def write_status(plane: Any, record: Any, node: int, now: int) -> bool:
     copy(arena, at + rest, _CLOSING, 0, _CLOSING_BYTES)
     size = at + rest + _CLOSING_BYTES - begin
     revision = int(kubelet["status_revision"])
-    requests.prepare(plane, record, NODE, node, buffer, _NODES_BYTES + name_bytes, size, revision, now)
+    requests.prepare(plane, NODE, node, buffer, _NODES_BYTES + name_bytes, size, revision, now)
     return True
 
 
@@ -249,7 +247,7 @@ def due_ns(start_ns: int, number: int, every_ns: int, nodes: int) -> int:
 
 
 @kernel
-def keep_alive(plane: Any, record: Any, now: int) -> int:
+def keep_alive(plane: Plane, now: int) -> int:
     """Renew the leases and node statuses that are due. Returns when the next one is."""
     phase, count = plane.phase[0], len(plane.kubelets)
     next_ns = now + 1_000_000_000
@@ -257,7 +255,7 @@ def keep_alive(plane: Any, record: Any, now: int) -> int:
         due = due_ns(int(phase["start_ns"]), int(phase["leases"]), int(phase["lease_ns"]), count)
         while due <= now:
             node = int(phase["leases"]) % count
-            if nodes.is_alive(plane, node) and not write_lease(plane, record, node, now):
+            if nodes.is_alive(plane, node) and not write_lease(plane, node, now):
                 break
             phase["leases"] += 1
             due = due_ns(int(phase["start_ns"]), int(phase["leases"]), int(phase["lease_ns"]), count)
@@ -266,7 +264,7 @@ def keep_alive(plane: Any, record: Any, now: int) -> int:
         due = due_ns(int(phase["start_ns"]), int(phase["statuses"]), int(phase["status_ns"]), count)
         while due <= now:
             node = int(phase["statuses"]) % count
-            if nodes.is_alive(plane, node) and not write_status(plane, record, node, now):
+            if nodes.is_alive(plane, node) and not write_status(plane, node, now):
                 break
             phase["statuses"] += 1
             due = due_ns(int(phase["start_ns"]), int(phase["statuses"]), int(phase["status_ns"]), count)
@@ -275,14 +273,14 @@ def keep_alive(plane: Any, record: Any, now: int) -> int:
 
 
 @kernel
-def say_changes(plane: Any, record: Any, now: int) -> None:
+def say_changes(plane: Plane, now: int) -> None:
     """Write the objects of nodes that have come, or are cordoned or unreachable, as far as there is room."""
     phase = plane.phase[0]
     for _ in range(len(plane.kubelets) if phase["unsaid"] > 0 else 0):
         node = int(phase["unsaid_at"])
         kubelet = plane.kubelets[node]
         if kubelet["unsaid"] == UNSAID and kubelet["writing"] == 0:
-            if not requests.has_room(plane, phase) or not write_status(plane, record, node, now):
+            if not requests.has_room(plane, phase) or not write_status(plane, node, now):
                 return
             kubelet["unsaid"] = SAYING
             phase["unsaid"] -= 1
@@ -290,7 +288,7 @@ def say_changes(plane: Any, record: Any, now: int) -> None:
 
 
 @kernel
-def on_said(plane: Any, node: int, code: int, revision: int) -> None:
+def on_said(plane: Plane, node: int, code: int, revision: int) -> None:
     """A node's object was written, or has to be written again: what follows from a change waits for that."""
     phase, kubelet = plane.phase[0], plane.kubelets[node]
     kubelet["writing"] = 0

@@ -1,12 +1,11 @@
 """Nodes that come and go: what changes when, how a node's object says so, and what a scheduler learns from that."""
 
-from typing import Any
-
 import numpy as np
 
 from kvbench.control.plane import objects
-from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, UNSAID, WANTED
+from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, UNSAID, WANTED, Plane
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes
 from kvbench.sched import service
@@ -37,14 +36,14 @@ BRACE = 123
 
 
 @kernel
-def is_alive(plane: Any, node: int) -> bool:
+def is_alive(plane: Plane, node: int) -> bool:
     """Whether the node's kubelet does its work."""
     state = plane.kubelets[node]["state"]
     return bool(state == HERE or state == DRAINED)
 
 
 @kernel
-def say_state(plane: Any, node: int, begin: int) -> None:
+def say_state(plane: Plane, node: int, begin: int) -> None:
     """Write into a node's object, as it is when the node is there, that it is not."""
     kubelet, arena = plane.kubelets[node], plane.arena
     if kubelet["state"] == HERE:
@@ -58,14 +57,14 @@ def say_state(plane: Any, node: int, begin: int) -> None:
 
 
 @kernel
-def is_node(keys: Any, at: int, size: int) -> bool:
+def is_node(keys: Buffer, at: int, size: int) -> bool:
     """Whether a key is a node's."""
     return size > _NODES_BYTES and equal(keys, at, _NODES, 0, _NODES_BYTES)
 
 
 @kernel
 def observe(
-    plane: Any, state: Any, keys: Any, key_at: int, key_bytes: int, values: Any, at: int, size: int, now: int
+    plane: Plane, keys: Buffer, key_at: int, key_bytes: int, values: Buffer, at: int, size: int, now: int
 ) -> None:
     """A node's object, from the list or the watch: the scheduler gives pods to nodes without such a taint."""
     hashed = hash_bytes(keys, key_at + _NODES_BYTES, key_bytes - _NODES_BYTES, 0)
@@ -78,7 +77,7 @@ def observe(
     if kubelet["closed"] == closed:
         return
     kubelet["closed"] = closed
-    service.ask(state, CLOSE if closed == 1 else OPEN, 0, node)
+    service.ask(plane.sched, CLOSE if closed == 1 else OPEN, 0, node)
     if closed == 0:
         # Pods that fit nowhere may do so now.
         plane.phase[0]["freed"] += 1
@@ -86,7 +85,7 @@ def observe(
 
 
 @kernel
-def count_unseen(plane: Any) -> int:
+def count_unseen(plane: Plane) -> int:
     """Nodes that schedulers take for what they are no more, as far as this thread's watch tells."""
     unseen = 0
     for node in range(len(plane.kubelets)):
@@ -98,7 +97,7 @@ def count_unseen(plane: Any) -> int:
 
 
 @kernel
-def take_steps(plane: Any, now: int) -> int:
+def take_steps(plane: Plane, now: int) -> int:
     """Change the nodes whose time has come. Returns when the next one's does."""
     phase = plane.phase[0]
     while phase["step"] < phase["steps"]:

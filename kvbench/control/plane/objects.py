@@ -8,7 +8,9 @@ from typing import Any
 
 import numpy as np
 
+from kvbench.control.plane.plane_records import Plane
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer, Numbers
 from kvbench.rt.buffer import copy, equal, fill
 from kvbench.rt.hash import hash_bytes
 from kvbench.rt.rng import mix
@@ -44,7 +46,7 @@ def head(node_bytes: int) -> bytes:
 
 
 @kernel
-def write_fixed(buf: Any, at: int, value: int, digits: int) -> int:
+def write_fixed(buf: Buffer, at: int, value: int, digits: int) -> int:
     """A number with leading zeros. Returns the position behind it."""
     for place in range(at + digits - 1, at - 1, -1):
         buf[place] = 48 + value % 10
@@ -53,7 +55,7 @@ def write_fixed(buf: Any, at: int, value: int, digits: int) -> int:
 
 
 @kernel
-def write_number(buf: Any, at: int, value: int) -> int:
+def write_number(buf: Buffer, at: int, value: int) -> int:
     """A number as it is. Returns the position behind it."""
     digits, rest = 1, value // 10
     while rest > 0:
@@ -63,7 +65,7 @@ def write_number(buf: Any, at: int, value: int) -> int:
 
 
 @kernel
-def read_fixed(buf: Any, at: int, digits: int) -> int:
+def read_fixed(buf: Buffer, at: int, digits: int) -> int:
     """A number of so many digits, -1 when it is none."""
     value = 0
     for place in range(at, at + digits):
@@ -75,7 +77,7 @@ def read_fixed(buf: Any, at: int, digits: int) -> int:
 
 
 @kernel
-def find_byte(buf: Any, at: int, end: int, byte: int) -> int:
+def find_byte(buf: Buffer, at: int, end: int, byte: int) -> int:
     """Where a byte is first, ``end`` when it is nowhere."""
     while at < end and buf[at] != byte:
         at += 1
@@ -83,7 +85,7 @@ def find_byte(buf: Any, at: int, end: int, byte: int) -> int:
 
 
 @kernel
-def is_pod(buf: Any, at: int, size: int) -> bool:
+def is_pod(buf: Buffer, at: int, size: int) -> bool:
     """Whether an object is a pod as this module writes it."""
     if size < NODE_AT + TAIL_BYTES or not equal(buf, at, _BEGINNING, 0, _BEGINNING_BYTES):
         return False
@@ -91,38 +93,38 @@ def is_pod(buf: Any, at: int, size: int) -> bool:
 
 
 @kernel
-def created_ns(buf: Any, at: int) -> int:
+def created_ns(buf: Buffer, at: int) -> int:
     """When the pod was created."""
     return read_fixed(buf, at + _BEGINNING_BYTES, DIGITS)
 
 
 @kernel
-def has_failed(buf: Any, at: int) -> bool:
+def has_failed(buf: Buffer, at: int) -> bool:
     """Whether the pod's phase is Failed."""
     return bool(buf[at + PHASE_AT] == 70)
 
 
 @kernel
-def is_marked(buf: Any, at: int) -> bool:
+def is_marked(buf: Buffer, at: int) -> bool:
     """Whether the pod is to be deleted, and its node does not answer."""
     return bool(buf[at + PHASE_AT] == 85)
 
 
 @kernel
-def set_phase(buf: Any, at: int, phase: int) -> None:
+def set_phase(buf: Buffer, at: int, phase: int) -> None:
     """Change the pod's phase."""
     copy(buf, at + PHASE_AT, _PHASES, phase * _PHASE_BYTES, _PHASE_BYTES)
 
 
 @kernel
-def node_name_bytes(buf: Any, at: int, size: int) -> int:
+def node_name_bytes(buf: Buffer, at: int, size: int) -> int:
     """Length of the name of the pod's node, which begins at NODE_AT; 0: it has none."""
     begin = at + NODE_AT
     return find_byte(buf, begin, at + size, QUOTE) - begin
 
 
 @kernel
-def set_node(buf: Any, at: int, size: int, names: Any, name_at: int, name_bytes: int) -> bool:
+def set_node(buf: Buffer, at: int, size: int, names: Buffer, name_at: int, name_bytes: int) -> bool:
     """Bind the pod. Returns False when the first line has no room for the name."""
     begin = at + NODE_AT
     end = find_byte(buf, begin, at + size, NEWLINE)
@@ -136,7 +138,7 @@ def set_node(buf: Any, at: int, size: int, names: Any, name_at: int, name_bytes:
 
 
 @kernel
-def kind_hash(buf: Any, at: int, size: int) -> int:
+def kind_hash(buf: Buffer, at: int, size: int) -> int:
     """The hash of the second line: equal pods have the same. -1: there is none."""
     end = at + size
     begin = find_byte(buf, at + NODE_AT, end, NEWLINE) + 1
@@ -147,7 +149,7 @@ def kind_hash(buf: Any, at: int, size: int) -> int:
 
 
 @kernel
-def look_up(index: Any, hashed: int) -> int:
+def look_up(index: Numbers, hashed: int) -> int:
     """What a table says of a hash, -1: nothing. ``index`` has pairs of a hash and a number + 1, and free places."""
     places = len(index) // 2
     place = hashed & (places - 1)
@@ -171,7 +173,7 @@ def new_index(hashes: list[int]) -> Any:
 
 
 @kernel
-def name_at(buf: Any, key_at: int, key_bytes: int) -> int:
+def name_at(buf: Buffer, key_at: int, key_bytes: int) -> int:
     """Where the name in a key begins."""
     at = key_at + key_bytes
     while buf[at - 1] != SLASH:
@@ -180,7 +182,7 @@ def name_at(buf: Any, key_at: int, key_bytes: int) -> int:
 
 
 @kernel
-def compose(plane: Any, buffer: int, key_bytes: int, spec: int, now: int) -> int:
+def compose(plane: Plane, buffer: int, key_bytes: int, spec: int, now: int) -> int:
     """Write the object of a new pod whose key lies in the buffer. Returns its length."""
     phase, arena, texts = plane.phase[0], plane.arena, plane.texts
     key_at = buffer * int(phase["buffer_bytes"])

@@ -1,9 +1,7 @@
 """The scheduler: takes pods from the queue, decides, and binds each on the revision that it saw."""
 
-from typing import Any
-
 from kvbench.control.plane import cache, informer, objects, requests
-from kvbench.control.plane.plane_records import BIND, BINDING, EVICT, STALE, UNFIT
+from kvbench.control.plane.plane_records import BIND, BINDING, EVICT, STALE, UNFIT, Plane
 from kvbench.jit import kernel
 from kvbench.rt import clock
 from kvbench.sched import service
@@ -14,11 +12,11 @@ RETRY_UNFIT_NS = 1_000_000_000
 
 
 @kernel
-def place_pending(plane: Any, state: Any, record: Any, now: int) -> None:
+def place_pending(plane: Plane, now: int) -> None:
     """Decide about pods in the queue, as far as there is room for requests."""
     phase = plane.phase[0]
     if phase["unfit"] > 0 and phase["freed"] != phase["freed_seen"] and now >= phase["retry_unfit_ns"]:
-        retry_unfit(plane, state, now)
+        retry_unfit(plane, now)
     if phase["pending"] == 0:
         return
     decided = 0
@@ -28,7 +26,7 @@ def place_pending(plane: Any, state: Any, record: Any, now: int) -> None:
             break
         decided += 1
         asked_ns = clock.monotonic_ns(plane.scratch)
-        node = service.ask(state, PLACE, entry, 0)
+        node = service.ask(plane.sched, PLACE, entry, 0)
         phase["deciding_ns"] += clock.monotonic_ns(plane.scratch) - asked_ns
         if node < 0:
             cache.put_aside(plane, entry)
@@ -37,16 +35,16 @@ def place_pending(plane: Any, state: Any, record: Any, now: int) -> None:
         known["node"] = node
         known["state"] = BINDING
         known["awaits"] = 0
-        victims = int(state.general[0]["victims"])
+        victims = int(plane.sched.general[0]["victims"])
         if victims > 0:
-            evict(plane, state, record, entry, victims, now)
+            evict(plane, entry, victims, now)
         if known["awaits"] == 0:
-            bind(plane, record, entry, now)
+            bind(plane, entry, now)
     phase["decisions"] += decided
 
 
 @kernel
-def retry_unfit(plane: Any, state: Any, now: int) -> None:
+def retry_unfit(plane: Plane, now: int) -> None:
     """Put all pods that fit nowhere back into the queue."""
     phase = plane.phase[0]
     phase["freed_seen"] = phase["freed"]
@@ -58,12 +56,12 @@ def retry_unfit(plane: Any, state: Any, now: int) -> None:
             cache.forget(plane, entry)
         elif known["state"] == UNFIT:
             phase["unfit"] -= 1
-            cache.enqueue(plane, entry, informer.level_of(plane, state, entry))
+            cache.enqueue(plane, entry, informer.level_of(plane, entry))
         entry = cache.bring_back(plane)
 
 
 @kernel
-def bind(plane: Any, record: Any, entry: int, now: int) -> None:
+def bind(plane: Plane, entry: int, now: int) -> None:
     """Write the pod's object back with its node's name in it, if it is still as it was seen."""
     phase, known = plane.phase[0], plane.entries[entry]
     kubelet = plane.kubelets[int(known["node"])]
@@ -75,23 +73,23 @@ def bind(plane: Any, record: Any, entry: int, now: int) -> None:
         known["state"] = STALE
         return
     revision = int(known["revision"])
-    requests.prepare(plane, record, BIND, entry, buffer, int(known["key_bytes"]), size, revision, now)
+    requests.prepare(plane, BIND, entry, buffer, int(known["key_bytes"]), size, revision, now)
     known["requests"] += 1
 
 
 @kernel
-def evict(plane: Any, state: Any, record: Any, entry: int, victims: int, now: int) -> None:
+def evict(plane: Plane, entry: int, victims: int, now: int) -> None:
     """Delete the pods that give way; ``entry`` is bound when all are gone."""
     phase = plane.phase[0]
     phase["evicted"] += victims
     for at in range(victims):
-        victim = int(state.work.victims[at])
+        victim = int(plane.sched.work.victims[at])
         buffer = cache.take_buffer(plane)
         if buffer < 0 or phase["slots"] == 0:
             phase["left_out"] += 1
             return
         key_bytes = requests.key_of(plane, victim, buffer)
-        slot = requests.prepare(plane, record, EVICT, victim, buffer, key_bytes, 0, 0, now)
+        slot = requests.prepare(plane, EVICT, victim, buffer, key_bytes, 0, 0, now)
         plane.requests[slot]["for_entry"] = entry
         plane.entries[victim]["requests"] += 1
         plane.entries[entry]["awaits"] += 1

@@ -1,13 +1,12 @@
 """Pods made in place of others: which event each belongs to, and when it ran. Its number ends its name."""
 
-from typing import Any
-
 from kvbench.control.plane.objects import DOT
+from kvbench.control.plane.plane_records import Plane
 from kvbench.jit import kernel
 
 
 @kernel
-def find(plane: Any, entry: int) -> int:
+def find(plane: Plane, entry: int) -> int:
     """The position of a pod in ``replacements``, -1: it stands for no other, or that was forgotten."""
     phase, known = plane.phase[0], plane.entries[entry]
     if phase["replaced"] == 0 or known["key_bytes"] == 0:
@@ -25,7 +24,7 @@ def find(plane: Any, entry: int) -> int:
 
 
 @kernel
-def add(plane: Any, entry: int, number: int, hashed: int, event: int) -> None:
+def add(plane: Plane, entry: int, number: int, hashed: int, event: int) -> None:
     """Note the replacement ``number`` of a pod that ``event`` ends; -1: that its kubelet has refused.
 
     One that is refused goes on standing for the pod that it was to replace.
@@ -51,7 +50,7 @@ def add(plane: Any, entry: int, number: int, hashed: int, event: int) -> None:
 
 
 @kernel
-def close(plane: Any, entry: int, now: int) -> None:
+def close(plane: Plane, entry: int, now: int) -> None:
     """A pod runs, or (``now`` 0) never will: if it stands for another one, that one is missing no more."""
     place = find(plane, entry)
     if place < 0 or plane.replacements[place]["open"] == 0:

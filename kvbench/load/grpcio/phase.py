@@ -51,7 +51,7 @@ class PhaseRun:
             await self._cancel_all()
         if self._row["end_reason"] == END_COUNT and self._row["index"] < self._count:
             self._row["end_reason"] = END_DURATION
-        recorder.finish(self._share.record, time.monotonic_ns())
+        recorder.finish(self._share.loop.record, time.monotonic_ns())
 
     def stop(self, now: bool) -> None:
         """Send nothing new; with ``now``, await nothing either."""
@@ -70,7 +70,7 @@ class PhaseRun:
         return int(self._row["send_lag_ns_max"])
 
     def _observe(self, sent_ns: int, now_ns: int) -> None:
-        grpcio_share.observe_event(self._loop, self._share.record, sent_ns, now_ns)
+        grpcio_share.observe_event(self._loop, sent_ns, now_ns)
 
     def _over(self) -> bool:
         return self._stopping.is_set() or int(self._row["index"]) >= self._count
@@ -125,7 +125,7 @@ class PhaseRun:
     async def _open_loop(self) -> None:
         self._free = list(range(self._share.slots - 1, -1, -1))
         cap_hit_ns = -1
-        due_ns = grpcio_share.advance_due(self._loop, self._share.choices)
+        due_ns = grpcio_share.advance_due(self._loop)
         while not self._over() and due_ns < self._end_ns:
             await self._sleep_until(due_ns)
             now_ns = time.monotonic_ns()
@@ -141,7 +141,7 @@ class PhaseRun:
             slot = self._free.pop()
             self._issue(slot, due_ns)
             self._start_task(self._open_request(slot))
-            due_ns = grpcio_share.advance_due(self._loop, self._share.choices)
+            due_ns = grpcio_share.advance_due(self._loop)
         self._abandon(due_ns)
         await self._all_tasks()
 
@@ -179,13 +179,13 @@ class PhaseRun:
         now_ns = time.monotonic_ns()
         until_ns = min(now_ns, self._end_ns - 1)
         while int(self._row["index"]) < self._count and due_ns <= until_ns:
-            due_ns = grpcio_share.give_up(self._loop, self._share.choices, self._share.record, now_ns)
+            due_ns = grpcio_share.give_up(self._loop, now_ns)
 
     # -- one request ----------------------------------------------------------------------------------------------
 
     def _issue(self, slot: int, due_ns: int) -> None:
         """Choose the next request; at once, because the next due time depends on its index."""
-        sending.issue(self._loop, self._share.choices, self._share.record, slot, due_ns)
+        sending.issue(self._loop, slot, due_ns)
 
     async def _carry_out(self, slot: int, connection: Connection) -> None:
         """Send, await and record one request, all its steps."""
@@ -200,21 +200,21 @@ class PhaseRun:
     def _finish(self, slot: int, outcome: Outcome) -> None:
         now_ns = time.monotonic_ns()
         if outcome.code != ErrorCode.OK:
-            grpcio_share.fail(self._loop, self._share.record, slot, int(outcome.code), now_ns)
+            grpcio_share.fail(self._loop, slot, int(outcome.code), now_ns)
             if outcome.text:
                 printable = "".join(letter if letter.isprintable() else " " for letter in outcome.text)
                 self.error_text = f"{ErrorCode(outcome.code).name}: {printable}"
             return
         if outcome.keys == 0:
-            self._share.record.missing[self._loop.requests[slot]["operation"]] += 1
-        grpcio_share.complete(self._loop, self._share.record, slot, now_ns)
+            self._share.loop.record.missing[self._loop.requests[slot]["operation"]] += 1
+        grpcio_share.complete(self._loop, slot, now_ns)
 
     async def _steps(self, slot: int, connection: Connection) -> Outcome:
-        share, loop = self._share, self._loop
+        loop = self._loop
         request = loop.requests[slot]
         while True:
             now_ns = time.monotonic_ns()
-            count = grpcio_share.encode(loop, share.choices, share.record, slot, now_ns)
+            count = grpcio_share.encode(loop, slot, now_ns)
             prepared = prepare(loop.operations, count, loop.payload)
             kind = prepared[0]
             try:

@@ -181,7 +181,7 @@ class Worker:
             in_flight_max=int(row["in_flight_max"]),
             cap_reached=int(row["cap_reached"]),
             second_tries=self._run.second_tries,
-            missing=tuple(share.record.missing.tolist()),
+            missing=tuple(share.loop.record.missing.tolist()),
             reconnects=session.reconnects - reconnects,
             next_key=next_key(row),
             touched_bits=share.touched_bits(),
@@ -208,7 +208,7 @@ class Worker:
         from kvbench.load import recorder
 
         row = self._share.loop.phase[0]
-        completed, failed = int(row["completed"]), int(self._share.record.state[recorder.FAILED])
+        completed, failed = int(row["completed"]), int(self._share.loop.record.state[recorder.FAILED])
         in_flight = int(row["in_flight"])
         counters = Progress(
             offered=completed + failed + in_flight,

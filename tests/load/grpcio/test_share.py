@@ -40,14 +40,14 @@ def sent_by(number: int, shares: int) -> list[tuple[int, int, bytes]]:
     share = Share(PLAN, number, shares)
     share.begin(PHASE, 1000, 0)
     found = []
-    due_ns = grpcio_share.advance_due(share.loop, share.choices)
+    due_ns = grpcio_share.advance_due(share.loop)
     while int(share.loop.phase[0]["index"]) < PHASE.count:
         index = int(share.loop.phase[0]["index"])
-        sending.issue(share.loop, share.choices, share.record, 0, due_ns)
-        count = grpcio_share.encode(share.loop, share.choices, share.record, 0, 99)
+        sending.issue(share.loop, 0, due_ns)
+        count = grpcio_share.encode(share.loop, 0, 99)
         _, request = prepare(share.loop.operations, count, share.loop.payload)
         found.append((index, due_ns, type(request).__name__.encode() + request.SerializeToString(deterministic=True)))
-        due_ns = grpcio_share.advance_due(share.loop, share.choices)
+        due_ns = grpcio_share.advance_due(share.loop)
     return found
 
 
