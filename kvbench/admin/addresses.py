@@ -1,6 +1,7 @@
 """Addresses of servers as people write them: host:port, [::1]:port, http://host:port."""
 
 import socket
+import ssl
 
 HTTP = "http://"
 PROBE_TIMEOUT_S = 1.0
@@ -42,3 +43,11 @@ def numeric_address(address: str) -> str:
     except OSError:
         pass
     return address
+
+
+def open_socket(address: str, timeout_s: float, tls: ssl.SSLContext | None = None) -> socket.socket:
+    """A connection to host:port, with the handshake done if it uses TLS. Raises OSError."""
+    host, port = split_address(address)
+    connection = socket.create_connection((host, port), timeout_s)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return connection if tls is None else tls.wrap_socket(connection, server_hostname=host)

@@ -3,11 +3,13 @@
 import os
 import ssl
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 import grpc
 
 from kvbench.admin.credentials import Credentials
+from kvbench.tls.files import check_files
 
 # gRPC's core writes what goes wrong to standard error; it comes out of here as an error with a remedy.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
@@ -26,74 +28,14 @@ OPTIONS: tuple[tuple[str, int], ...] = (
 )
 
 
-class CredentialsError(Exception):
-    """A certificate, key or user that cannot be used: names the file and why."""
-
-    def __init__(self, what: str, remedy: str) -> None:
-        super().__init__(what, remedy)
-        self.what = what
-        self.remedy = remedy
-
-    def __str__(self) -> str:
-        return self.what
-
-
-def _read(path: str, role: str) -> bytes:
-    try:
-        with open(path, "rb") as file:
-            return file.read()
-    except OSError as error:
-        raise CredentialsError(
-            f"cannot read the {role} {path}: {error.strerror}", f"name a PEM file that this user can read ({role})"
-        ) from error
-
-
-def _check_authority(path: str) -> None:
-    try:
-        ssl.create_default_context(cafile=path)
-    except (ssl.SSLError, OSError) as error:
-        raise CredentialsError(
-            f"{path} holds no certificate of an authority: {_reason(error)}",
-            "name the PEM file of the authority that signed the servers' certificates",
-        ) from error
-
-
-def _check_pair(cert: str, key: str) -> None:
-    try:
-        # An empty password, so that OpenSSL never asks for one on the terminal.
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password="")
-    except (ssl.SSLError, OSError, ValueError) as error:
-        raise CredentialsError(
-            f"the client certificate {cert} and the key {key} cannot be used together: {_reason(error)}",
-            "name the PEM files of a certificate and of its own private key, without a passphrase",
-        ) from error
-
-
-def _reason(error: Exception) -> str:
-    """An error of OpenSSL in words."""
-    reason = getattr(error, "reason", None)
-    if not reason:
-        return str(error).partition(" (_ssl")[0] or type(error).__name__
-    return str(reason).lower().replace("_", " ")
-
-
 def tls_credentials(credentials: Credentials) -> grpc.ChannelCredentials | None:
     """What a secure channel needs, None for plain text. Raises CredentialsError naming the file and why."""
     if not credentials.uses_tls:
         return None
-    if bool(credentials.cert) != bool(credentials.key):
-        given, missing = ("certificate", "key") if credentials.cert else ("key", "certificate")
-        raise CredentialsError(
-            f"a client {given} is given without its {missing}", "give both files, or neither of them"
-        )
-    authority = certificate = key = None
-    if credentials.ca:
-        authority = _read(credentials.ca, "authority's certificate")
-        _check_authority(credentials.ca)
-    if credentials.cert:
-        certificate = _read(credentials.cert, "client certificate")
-        key = _read(credentials.key, "client key")
-        _check_pair(credentials.cert, credentials.key)
+    check_files(credentials.ca, credentials.cert, credentials.key)
+    # Left to itself, gRPC would trust a list of its own instead of the system's.
+    files = (credentials.ca or ssl.get_default_verify_paths().cafile, credentials.key, credentials.cert)
+    authority, key, certificate = (Path(name).read_bytes() if name else None for name in files)
     return grpc.ssl_channel_credentials(authority, key, certificate)
 
 
@@ -114,33 +56,37 @@ def open_async_channel(address: str, tls: grpc.ChannelCredentials | None) -> Any
 
 
 _NO_TLS = "leave the TLS files out, or start the server with TLS"
-_WITH_TLS = "give the file of the authority that signed the server's certificate (tls_ca)"
+_WITH_TLS = "give the file of the authority that signed the server's certificate (ca=)"
 _MEANINGS: tuple[tuple[str, str, str], ...] = (
     (
         "certificate_verify_failed",
         "its certificate is not signed by the authority given, or is not for this host name",
-        "give the authority that signed it (tls_ca) and an address that the certificate names",
+        "give the authority that signed it (ca=) and an address that the certificate names",
     ),
     (
         "tsi_data_corrupted",
         "it refuses this client: it asks for another client certificate, or for one at all",
-        "give a client certificate that the server's authority signed, and its key (tls_cert, tls_key)",
+        "give a client certificate that the server's authority signed, and its key (cert=, key=)",
     ),
     ("wrong_version_number", "it does not speak TLS", _NO_TLS),
     ("connection refused", "nothing listens there", "start the server, or mend the address"),
     (
         "certificate_required",
         "it asks for a client certificate",
-        "give a client certificate and its key (tls_cert, tls_key)",
+        "give a client certificate and its key (cert=, key=)",
     ),
     (
         "tlsv1_alert",
         "it refuses the client's certificate",
-        "give a client certificate that the server's authority signed (tls_cert, tls_key)",
+        "give a client certificate that the server's authority signed (cert=, key=)",
     ),
-    ("authentication failed", "the user or the password is wrong", "mend user and password"),
-    ("user name is empty", "it asks for a user and a password", "give user and password"),
-    ("permission denied", "the user may not do this", "grant the user a role for kvbench's prefix"),
+    ("authentication failed", "the user or the password is wrong", "check user= and KVBENCH_PASSWORD"),
+    ("user name is empty", "it asks for a user and a password", "add user=NAME and set KVBENCH_PASSWORD"),
+    (
+        "permission denied",
+        "the user may not do this",
+        "grant its role the prefix: etcdctl role grant-permission ROLE --prefix readwrite PREFIX",
+    ),
     ("invalid auth token", "it does not accept the session's token", "run it again"),
     ("domain name not found", "the host name is not known", "mend the address"),
     ("dns resolution failed", "the host name is not known", "mend the address"),

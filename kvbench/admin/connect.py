@@ -3,10 +3,8 @@
 from collections.abc import Sequence
 
 from kvbench.admin.contract import Admin
-from kvbench.admin.credentials import Credentials
+from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.store_kinds import STORE_KINDS, store_kind
-
-NOBODY = Credentials()
 
 
 def connect(kind: str, addresses: Sequence[str], credentials: Credentials = NOBODY, timeout_s: float = 5.0) -> Admin:

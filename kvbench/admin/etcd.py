@@ -1,16 +1,17 @@
 """Administrative calls of etcd and of what speaks its API, over grpcio."""
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 import grpc
 
-from kvbench.admin.channels import CredentialsError, explain, open_channel, tls_credentials
+from kvbench.admin.channels import explain, open_channel, tls_credentials
 from kvbench.admin.contract import AdminError, DeleteProgress, MemberStatus
 from kvbench.admin.credentials import Credentials
+from kvbench.tls.files import CredentialsError
 from kvbench.wire.proto import messages, methods
 from kvbench.wire.proto.methods import Method
 
@@ -87,11 +88,20 @@ class EtcdAdmin:
         self._authenticate(address)
         return self._invoke(address, method, request)
 
+    def log_in(self) -> str:
+        """A new token for the user; "" if the server has authentication off."""
+        self._token = ""
+        self._at_any_member(self._authenticate, f"logging in as {self._credentials.user!r}")
+        return self._token
+
     def _call(self, method: Method, request: Any, doing: str) -> Any:
+        return self._at_any_member(lambda address: self._call_at(address, method, request), doing)
+
+    def _at_any_member(self, call: Callable[[str], Any], doing: str) -> Any:
         last: Any = None
         for address in self._addresses:
             try:
-                return self._call_at(address, method, request)
+                return call(address)
             except grpc.RpcError as error:
                 last = error
                 if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
@@ -116,7 +126,17 @@ class EtcdAdmin:
             request.key = page.kvs[-1].key + b"\x00"
 
     def prepare_prefix(self, prefix: str) -> tuple[str, ...]:
-        """etcd's keys need no parents."""
+        """etcd's keys need no parents. Raises AdminError if the user may not write under the prefix."""
+        if self._credentials.user or self._credentials.cert:
+            # No version is below 0, so nothing is written; etcd checks the rights for both branches all the same.
+            request = messages.TxnRequest()
+            request.compare.add(key=prefix.encode() + b"0", result="LESS", target="VERSION", version=0)
+            request.success.add().request_put.key = request.compare[0].key
+            try:
+                self._call(methods.TXN, request, f"writing under {prefix!r}")
+            except AdminError as error:
+                if "permission denied" in str(error.__cause__):
+                    raise
         return ()
 
     def delete_prefix(self, prefix: str, progress: DeleteProgress | None = None, created: Sequence[str] = ()) -> int:

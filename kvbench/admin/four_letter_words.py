@@ -1,15 +1,15 @@
 """ZooKeeper's four-letter words: a question on a connection of its own, answered as text, without a session."""
 
-import socket
+import ssl
 import time
 
-from kvbench.admin.addresses import split_address
+from kvbench.admin.addresses import open_socket
 
 
-def ask_zookeeper(address: str, word: str, timeout_s: float) -> str:
+def ask_zookeeper(address: str, word: str, timeout_s: float, tls: ssl.SSLContext | None = None) -> str:
     """The answer to ``srvr`` and the like. Raises OSError when it is not whole within ``timeout_s``."""
     deadline = time.monotonic() + timeout_s
-    with socket.create_connection(split_address(address), timeout=timeout_s) as connection:
+    with open_socket(address, timeout_s, tls) as connection:
         connection.sendall(word.encode())
         parts: list[bytes] = []
         while True:

@@ -12,6 +12,7 @@ from kazoo.exceptions import (
     NodeExistsError,
     NoNodeError,
     NotEmptyError,
+    SessionClosedRequireSaslError,
     UnimplementedError,
 )
 from kazoo.handlers.threading import KazooTimeoutError
@@ -20,6 +21,7 @@ from kvbench.admin.contract import AdminError, DeleteProgress, MemberStatus
 from kvbench.admin.credentials import Credentials
 from kvbench.admin.four_letter_words import ask_zookeeper
 from kvbench.admin.zookeeper_session import BoundedClient
+from kvbench.tls.files import CredentialsError
 
 T = TypeVar("T")
 DELETE_BATCH_BYTES = 200_000
@@ -86,13 +88,13 @@ def parse_srvr(address: str, text: str) -> MemberStatus | None:
 
 
 class ZooKeeperAdmin:
-    """See ``kvbench.admin.contract.Admin``. TLS is refused by name."""
+    """See ``kvbench.admin.contract.Admin``."""
 
     def __init__(self, addresses: Sequence[str], credentials: Credentials, timeout_s: float) -> None:
-        if credentials.uses_tls:
-            raise AdminError(
-                "kvbench does not speak TLS to ZooKeeper", "give the address of a plain client port (clientPort)"
-            )
+        try:
+            self._tls = credentials.ssl_context()
+        except CredentialsError as error:
+            raise AdminError(error.what, error.remedy) from error
         self._addresses = list(addresses)
         self._credentials = credentials
         self._timeout_s = timeout_s
@@ -102,12 +104,14 @@ class ZooKeeperAdmin:
         if self._client is not None:
             return self._client
         where = ", ".join(self._addresses)
-        login = f"{self._credentials.user}:{self._credentials.password}"
+        user, password, sasl = self._credentials.user, self._credentials.password, self._credentials.sasl
         client = BoundedClient(
             CALL_TIMEOUTS * self._timeout_s,
+            self._tls,
             hosts=",".join(self._addresses),
             timeout=max(self._timeout_s, 4.0),
-            auth_data=[("digest", login)] if self._credentials.user else None,
+            auth_data=[("digest", f"{user}:{password}")] if user and not sasl else None,
+            sasl_options={"mechanism": "DIGEST-MD5", "username": user, "password": password} if sasl else None,
             logger=quiet_logger(),
         )
         try:
@@ -120,9 +124,17 @@ class ZooKeeperAdmin:
             ) from error
         except AuthFailedError as error:
             client.close()
-            raise AdminError(f"{where} refuses user {self._credentials.user!r}", "mend user and password") from error
+            raise self._login_refused() from error
         self._client = client
         return client
+
+    def _login_refused(self) -> AdminError:
+        where, user = ", ".join(self._addresses), self._credentials.user
+        if self._credentials.sasl:
+            return AdminError(
+                f"{where} refuses user {user!r}", "check user= and KVBENCH_PASSWORD against its JAAS file"
+            )
+        return AdminError(f"{where} requires another login", "add user=NAME,sasl=on and set KVBENCH_PASSWORD")
 
     def _try(self, doing: str, call: Callable[[Any], T]) -> T:
         """Run a call; what kazoo raises becomes an AdminError."""
@@ -138,6 +150,11 @@ class ZooKeeperAdmin:
                 "see whether the server is up and has a quorum",
             ) from error
         except KazooException as error:
+            if (
+                isinstance(error, AuthFailedError | SessionClosedRequireSaslError)
+                or client.client_state == "AUTH_FAILED"
+            ):
+                raise self._login_refused() from error
             raise AdminError(
                 f"{doing} at {where}: {type(error).__name__} {error}".rstrip(), "see the server's log"
             ) from error
@@ -218,7 +235,7 @@ class ZooKeeperAdmin:
         failure: OSError | None = None
         for address in self._addresses:
             try:
-                status = parse_srvr(address, ask_zookeeper(address, "srvr", self._timeout_s))
+                status = parse_srvr(address, ask_zookeeper(address, "srvr", self._timeout_s, self._tls))
             except OSError as error:
                 failure = error
                 continue

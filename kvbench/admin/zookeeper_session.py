@@ -1,5 +1,6 @@
 """A kazoo client on which every call has a time limit. kazoo itself waits forever for a server that has died."""
 
+import ssl
 from contextlib import suppress
 from typing import Any
 
@@ -14,9 +15,20 @@ class _BoundedResult(AsyncResult):  # type: ignore[misc]
 
 
 class _BoundedHandler(SequentialThreadingHandler):  # type: ignore[misc]
-    def __init__(self, timeout_s: float) -> None:
+    def __init__(self, timeout_s: float, tls: ssl.SSLContext | None) -> None:
         super().__init__()
         self.timeout_s = timeout_s
+        self._tls = tls
+
+    def create_connection(self, **options: Any) -> Any:
+        # kazoo's own TLS trusts the system's CAs besides the given one.
+        connection = super().create_connection(**options)
+        return self._tls.wrap_socket(connection, server_hostname=options["hostname"]) if self._tls else connection
+
+    def select(self, readers: list[Any], *rest: Any) -> Any:
+        # kazoo would overlook the second of two answers that came in one TLS record.
+        decrypted = [each for each in readers if isinstance(each, ssl.SSLSocket) and each.pending()]
+        return (decrypted, [], []) if decrypted else super().select(readers, *rest)
 
     def async_result(self) -> Any:
         return _BoundedResult(self)
@@ -25,8 +37,8 @@ class _BoundedHandler(SequentialThreadingHandler):  # type: ignore[misc]
 class BoundedClient(KazooClient):  # type: ignore[misc]
     """Calls raise KazooTimeoutError or ConnectionClosedError after ``call_timeout_s``."""
 
-    def __init__(self, call_timeout_s: float, **options: Any) -> None:
-        super().__init__(handler=_BoundedHandler(call_timeout_s), **options)
+    def __init__(self, call_timeout_s: float, tls: ssl.SSLContext | None = None, **options: Any) -> None:
+        super().__init__(handler=_BoundedHandler(call_timeout_s, tls), **options)
         self._call_timeout_s = call_timeout_s
 
     def start(self, timeout: float) -> None:

@@ -130,7 +130,7 @@ class EtcdOperator(EtcdApiOperator, Resizable):
         return self._ask(self.leader(), f"/v3/{method}", json.dumps(request).encode())
 
     def _ask(self, address: str, path: str, body: bytes | None = None) -> Any:
-        return http_get_json(address, path, body=body)
+        return http_get_json(address, path, self.cluster.tls, body)
 
 
 def _snapshot_index(folder: Path | None) -> int:

@@ -62,7 +62,7 @@ class ZooKeeperOperator(Operator, Resizable):
     def add_member(self) -> None:
         place = self.cluster.add_member()
         self.cluster.start_member(place)
-        self.wait_until("the new member to catch up", lambda: server_state(self.addresses[place]))
+        self.wait_until("the new member to catch up", lambda: server_state(self.addresses[place], self.cluster.tls))
         self.rolling_restart(skip=place)
 
     def remove_member(self, place: int) -> None:

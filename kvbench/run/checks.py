@@ -61,7 +61,9 @@ def parse_targets(texts: Sequence[str], options: Sequence[str] = ()) -> tuple[Ta
 
 def hide_password(text: str) -> str:
     """A target's text without the password it may hold."""
-    return re.sub(r"(password=)[^,&]*", r"\1(hidden)", text)
+    text = re.sub(r"(://[^\s:/?]+:)[^\s/?]*@", r"\1(hidden)@", text)
+    # Up to the next option, so that a password with a comma in it is hidden whole.
+    return re.sub(r"(?i)(password\s*=)(?:(?![,&]\s*\w+=).)*", r"\1(hidden)", text)
 
 
 def check_all(request: RunRequest, progress: Progress = silent) -> list[str]:
@@ -124,7 +126,7 @@ def check_engine(engine: str, processes: int, target: Target) -> None:
 
 
 def _uses_tls(spec: TargetSpec) -> bool:
-    return bool(spec.tls_ca or spec.tls_cert or spec.tls_key)
+    return spec.credentials.uses_tls
 
 
 def check_plan(plan: Plan, target: Target) -> None:

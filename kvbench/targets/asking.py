@@ -81,10 +81,10 @@ def why_no_answer(address: str, tls: ssl.SSLContext | None = None) -> str:
     return "it takes the connection, but says nothing that can be understood"
 
 
-def four_letter_word(address: str, word: str) -> str | None:
+def four_letter_word(address: str, word: str, tls: ssl.SSLContext | None = None) -> str | None:
     """ZooKeeper's answer to ``srvr`` and the like; None when it does not answer or allow the word."""
     try:
-        text = ask_zookeeper(address, word, TIMEOUT_S)
+        text = ask_zookeeper(address, word, TIMEOUT_S, tls)
     except OSError:
         return None
     return None if not text or "is not in the whitelist" in text else text

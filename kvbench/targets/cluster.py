@@ -3,6 +3,7 @@
 import re
 import shutil
 import signal
+import ssl
 import threading
 import time
 from abc import ABC, abstractmethod
@@ -23,6 +24,7 @@ from kvbench.targets.intercept.helper import Helper
 from kvbench.targets.intercept.links import CLIENT_NODE
 from kvbench.targets.intercept.relay import Relay
 from kvbench.targets.intercept.relay_loop import Route
+from kvbench.targets.local_tls import LocalTls
 from kvbench.targets.ports import LOOPBACK, free_ports, require_free
 from kvbench.targets.process import STOP_PATIENCE_FRESH_S, STOP_PATIENCE_S, ServerProcess, tail_of
 from kvbench.targets.running import Member, TargetError
@@ -77,6 +79,9 @@ class LocalCluster(ABC):
         self.warnings: list[str] = [server.warning] if server.warning else []
         self.settings = settings_of(spec, server.version)
         self.keep_data = False
+        self.certificates: LocalTls | None = None
+        self.tls: ssl.SSLContext | None = None
+        """With ``tls=on``, from the start on: for queries of the members."""
         self.relay: Relay | None = None
         self.disks: DiskSupervisor | None = None
         """These two exist only if ``spec.intercept`` asks for them."""
@@ -126,6 +131,11 @@ class LocalCluster(ABC):
     def start(self, progress: Progress = silent, timeout_s: float = START_TIMEOUT_S) -> None:
         """Start all members at once and wait until the cluster answers. Leaves nothing behind when it raises."""
         try:
+            if self.spec.tls:
+                self.certificates = LocalTls()
+                ca, cert, key = self.certificates.client
+                self.spec = replace(self.spec, tls_ca=ca, tls_cert=cert, tls_key=key)
+                self.tls = self.spec.credentials.ssl_context()
             if self.spec.intercept & {MEMBERS, CLIENTS}:
                 self.relay = Relay(self.spec.cpus)
             if DISK in self.spec.intercept:
@@ -320,6 +330,7 @@ class LocalCluster(ABC):
             "snapshots": self.spec.snapshots,
             "fsync": self.spec.fsync,
             "local": True,
+            "tls": self.spec.tls,
             "endpoints": self.spec.endpoints,
             "addresses": [plan.address for plan in self._plans],
             "cpus": list(self.spec.cpus),
@@ -450,6 +461,8 @@ class LocalCluster(ABC):
                 process.kill()
 
     def _close_helpers(self) -> None:
+        if self.certificates is not None:
+            self.certificates.remove()
         for helper in self.helpers:
             helper.close()
 

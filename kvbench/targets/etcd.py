@@ -38,16 +38,16 @@ class EtcdApiCluster(LocalCluster):
 
     def is_serving(self, member: Member) -> bool:
         """Whether /health says so."""
-        health = http_get_json(member.address, "/health")
+        health = http_get_json(member.address, "/health", self.tls)
         return isinstance(health, dict) and str(health.get("health")).lower() == "true"
 
     def leader_address(self) -> str | None:
         """The first member whose etcd_server_is_leader is 1."""
-        return next((member.address for member in self.members if is_leader(member.address)), None)
+        return next((member.address for member in self.members if is_leader(member.address, self.tls)), None)
 
     def counters(self, member: Member) -> dict[str, float]:
         """/metrics, without what is left out by parse_metrics."""
-        text = http_get(member.metrics_address or member.address, "/metrics")
+        text = http_get(member.metrics_address or member.address, "/metrics", self.tls)
         return {} if text is None else parse_metrics(text)
 
 
@@ -69,9 +69,9 @@ class LocalEtcd(EtcdApiCluster):
             str(self.server.path),
             f"--name={plan.name}",
             f"--data-dir={plan.data_folder / 'data'}",
-            f"--listen-client-urls=http://{plan.address}",
-            f"--advertise-client-urls=http://{plan.address}",
-            f"--listen-peer-urls={_peer_url(plan.peer_ports[0])}",
+            f"--listen-client-urls={self._url(plan.client_port)}",
+            f"--advertise-client-urls={self._url(plan.client_port)}",
+            f"--listen-peer-urls={self._url(plan.peer_ports[0])}",
             f"--initial-advertise-peer-urls={self._advertised_url(plan)}",
             f"--initial-cluster={cluster}",
             "--initial-cluster-state=new",
@@ -82,6 +82,7 @@ class LocalEtcd(EtcdApiCluster):
             f"--quota-backend-bytes={self.spec.quota_bytes}",
             *snapshots.flags,
             *fsync.flags,
+            *(self.certificates.etcd_flags() if self.certificates else ()),
         ]
         if minor_version(self.version) < (3, 5):
             # Its old logger knows no --log-level.
@@ -91,14 +92,16 @@ class LocalEtcd(EtcdApiCluster):
     def prepare_anew(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """etcd takes nobody back without data: the old member is removed, and a new one added in its place."""
         asked = next(member.address for member in plans if member is not plan)
-        listed = http_get_json(asked, "/v3/cluster/member/list", body=b"{}") or {}
+        listed = http_get_json(asked, "/v3/cluster/member/list", self.tls, body=b"{}") or {}
         known = next((each["ID"] for each in listed.get("members", []) if each.get("name") == plan.name), None)
         steps = [("add", {"peerURLs": [self._advertised_url(plan)]})]
         if known is not None:
             steps.insert(0, ("remove", {"ID": known}))
         give_up = time.monotonic() + CHANGE_PATIENCE_S
         for step, request in steps:
-            while http_get_json(asked, f"/v3/cluster/member/{step}", body=json.dumps(request).encode()) is None:
+            while (
+                http_get_json(asked, f"/v3/cluster/member/{step}", self.tls, body=json.dumps(request).encode()) is None
+            ):
                 if time.monotonic() > give_up:
                     raise TargetError(
                         f"etcd would not {step} member {plan.name}, which has lost its data", "see its log below"
@@ -106,21 +109,24 @@ class LocalEtcd(EtcdApiCluster):
                 time.sleep(0.2)
         return (*self.prepare(plan, plans), "--initial-cluster-state=existing")
 
+    def _url(self, port: int) -> str:
+        return f"{'https' if self.spec.tls else 'http'}://{LOOPBACK}:{port}"
+
     def _advertised_url(self, plan: MemberPlan) -> str:
         """Where all other members dial this one."""
-        return _peer_url(self.dial_port(Route(None, plan.index, plan.peer_ports[0])))
+        return self._url(self.dial_port(Route(None, plan.index, plan.peer_ports[0])))
 
     def not_ready_because(self) -> str:
         """Every member healthy, the member list complete, and exactly one leader."""
         for member in self.members:
             if not self.is_serving(member):
                 return f"member {member.name} does not say that it is healthy"
-        listed = http_get_json(self.members[0].address, "/v3/cluster/member/list", body=b"{}")
+        listed = http_get_json(self.members[0].address, "/v3/cluster/member/list", self.tls, body=b"{}")
         entries = listed.get("members", []) if isinstance(listed, dict) else []
         published = sum(1 for entry in entries if entry.get("clientURLs"))
         if published != len(self.members):
             return f"{published} of {len(self.members)} members have made themselves known"
-        leaders = sum(1 for member in self.members if is_leader(member.address))
+        leaders = sum(1 for member in self.members if is_leader(member.address, self.tls))
         return "" if leaders == 1 else f"{leaders} members say that they lead"
 
     def describe_kind(self) -> dict[str, Any]:
@@ -136,7 +142,3 @@ def is_leader(address: str, tls: ssl.SSLContext | None = None) -> bool:
     """Whether the etcd at ``address`` says in /metrics that it is the leader."""
     found = _LEADER_GAUGE.search(http_get(address, "/metrics", tls) or "")
     return found is not None and found.group(1) == "1"
-
-
-def _peer_url(port: int) -> str:
-    return f"http://{LOOPBACK}:{port}"

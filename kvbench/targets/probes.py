@@ -148,14 +148,14 @@ class _ZooKeeperProbe(Probe):
         return found.group(1) if found else None
 
     def remedy(self) -> str:
-        return "is it up, and is this its plain client port? It must allow `srvr`: 4lw.commands.whitelist=srvr"
+        return "is it up, and is this its client port? It must allow `srvr`: 4lw.commands.whitelist=srvr"
 
     def is_healthy(self, address: str) -> bool | None:
-        state = server_state(address)
+        state = server_state(address, self._tls)
         return state in ("leader", "follower", "standalone") if state else None
 
     def is_leader(self, address: str) -> bool:
-        return leads(address)
+        return leads(address, self._tls)
 
     def counters(self, address: str) -> dict[str, float]:
         return parse_srvr(self._srvr(address))
@@ -180,7 +180,7 @@ class _ZooKeeperProbe(Probe):
                     )
 
     def _srvr(self, address: str) -> str:
-        return four_letter_word(address, "srvr") or ""
+        return four_letter_word(address, "srvr", self._tls) or ""
 
 
 PROBES: dict[str, type[Probe]] = {"etcd": _EtcdProbe, "zookeeper": _ZooKeeperProbe}

@@ -62,6 +62,7 @@ class LocalRaft(EtcdApiCluster):
             f"--cluster-token={self.token}",
             *snapshots.flags,
             *fsync.flags,
+            *(self.certificates.etcd_flags() if self.certificates else ()),
         ]  # fmt: skip
         if len(plans) > 1:
             command += [f"--member={plan.index + 1}", f"--peers={','.join(one.address for one in plans)}"]
@@ -79,7 +80,7 @@ class LocalRaft(EtcdApiCluster):
                     if doing in last:
                         return f"member {member.name} is {last[last.index(doing) :]}"
                 return f"member {member.name} does not say that it is healthy"
-        leaders = sum(1 for member in self.members if is_leader(member.address))
+        leaders = sum(1 for member in self.members if is_leader(member.address, self.tls))
         return "" if leaders == 1 else f"{leaders} members say that they lead"
 
     def describe_kind(self) -> dict[str, Any]:

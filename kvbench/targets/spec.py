@@ -8,10 +8,12 @@ from dataclasses import dataclass, field, replace
 
 from kvbench.admin.credentials import Credentials
 from kvbench.store_kinds import ETCD, EXTERNAL_STORES, STORE_KINDS, StoreKind, store_kind
+from kvbench.targets.etcdctl_environment import read_etcdctl
 from kvbench.targets.intercept import INTERCEPTS
 from kvbench.targets.spec_text import (
     DEFAULT_PORTS,
     TargetSpecError,
+    asks_for_tls,
     parse_addresses,
     parse_bytes,
     parse_cpus,
@@ -43,9 +45,12 @@ class TargetSpec:
     """Cores that the members are pinned to; empty: not pinned."""
     endpoints: str = "all"
     """Which members the load's connections go to: "all", "leader" or "followers"."""
+    tls: bool = False
+    """Use TLS although no file is named. A started cluster names the files that it made in its own ``spec``."""
     tls_ca: str = ""
     tls_cert: str = ""
     tls_key: str = ""
+    sasl: bool = False
     user: str = ""
     password: str = field(default="", repr=False)
     name: str = ""
@@ -80,7 +85,7 @@ class TargetSpec:
     @property
     def credentials(self) -> Credentials:
         """How to log in."""
-        return Credentials(self.tls_ca, self.tls_cert, self.tls_key, self.user, self.password)
+        return Credentials(self.tls_ca, self.tls_cert, self.tls_key, self.user, self.password, self.tls, self.sasl)
 
     @property
     def is_local(self) -> bool:
@@ -130,9 +135,11 @@ _OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
     "endpoints": (_BOTH, STORES),
     "user": (_BOTH, ("etcd", "zookeeper")),
     "password": (_BOTH, ("etcd", "zookeeper")),
-    "ca": (_EXISTING, ("etcd",)),
-    "cert": (_EXISTING, ("etcd",)),
-    "key": (_EXISTING, ("etcd",)),
+    "sasl": (_EXISTING, ("zookeeper",)),
+    "tls": (_BOTH, STORES),
+    "ca": (_EXISTING, STORES),
+    "cert": (_EXISTING, STORES),
+    "key": (_EXISTING, STORES),
 }
 """Option: where it means something, and for which kinds."""
 
@@ -140,9 +147,6 @@ _WHY_NOT = {
     ("heap", "etcd"): "etcd is no Java program and has no heap to set",
     ("heap", "raft"): "the built-in store is no Java program and has no heap to set",
     ("quota", "zookeeper"): "ZooKeeper has no quota on its whole data; its limit is the heap",
-    ("ca", "zookeeper"): "kvbench speaks to ZooKeeper without TLS only",
-    ("cert", "zookeeper"): "kvbench speaks to ZooKeeper without TLS only",
-    ("key", "zookeeper"): "kvbench speaks to ZooKeeper without TLS only",
     **dict.fromkeys(
         (("command", "raft"), ("build", "raft"), ("commit", "raft")),
         "it is the store of the kvbench that runs",
@@ -164,10 +168,8 @@ _INSTEAD = {
     "election": "set ticktime=2000ms and synclimit=5",
     "heap": "leave it out; what bounds etcd is quota=, such as quota=8GiB",
     "quota": "leave it out; give the heap instead, such as heap=4g",
-    "ca": "use a port of the cluster that takes plain connections",
 }
 _INSTEAD["store"] = _INSTEAD["config"] = "write kubernetes?store=etcd,config=FILE"
-_INSTEAD["cert"] = _INSTEAD["key"] = _INSTEAD["ca"]
 _INSTEAD.update(
     dict.fromkeys(
         ("binary", "command", "build", "commit"),
@@ -176,10 +178,8 @@ _INSTEAD.update(
 )
 PLACES = ("{port}", "{address}", "{data}")
 """In a command: the port to listen on, the same with its host, and an empty folder for its data."""
-_THE_PROGRAMS = ("version", "members", "snapshots", "fsync", "heap", "quota", "binary")
+_THE_PROGRAMS = ("version", "members", "snapshots", "fsync", "heap", "quota", "binary", "tls")
 """What a command of one's own says itself."""
-
-_NOT_SPOKEN = {"sasl": "SASL", "kerberos": "SASL", "tls": "TLS", "ssl": "TLS"}
 
 
 def parse_target(text: str, environment: Mapping[str, str] | None = None) -> TargetSpec:
@@ -192,8 +192,14 @@ def parse_target(text: str, environment: Mapping[str, str] | None = None) -> Tar
     """
     head, _, query = text.strip().partition("?")
     kind, separator, hosts = head.partition("://")
-    if separator and kind.lower() in ("http", "https"):
-        raise TargetSpecError(f"{text!r} does not say what runs there", f"write etcd://{hosts}, or zookeeper://...")
+    environment = os.environ if environment is None else environment
+    defaults: dict[str, str] = {}
+    if separator and kind.lower() == "https":
+        kind, hosts = ETCD.name, head
+    elif separator and kind == ETCD.name and not hosts:
+        hosts, defaults = read_etcdctl(environment)
+    if separator and kind.lower() == "http":
+        raise TargetSpecError(f"{head!r} does not say what runs there", f"write etcd://{hosts}, or zookeeper://...")
     if kind not in KINDS:
         raise TargetSpecError(f"unknown target {kind!r}", _nearest(kind, KINDS, "targets are"))
     if separator and kind == "raft":
@@ -214,10 +220,15 @@ def parse_target(text: str, environment: Mapping[str, str] | None = None) -> Tar
         name = typed.lower()  # ZooKeeper's users write tickTime.
         _check_applies(spec, name)
         if name in seen:
-            raise TargetSpecError(f"option {name!r} is given twice in {text!r}", "keep one of them")
+            raise TargetSpecError(f"option {name!r} is given twice", "keep one of them")
         seen.add(name)
         spec = _PARSERS[name](spec, value)
-    return _complete(spec, seen, os.environ if environment is None else environment)
+    # The environment's password belongs to the environment's user.
+    for name in defaults.keys() - seen - ({"password"} if "user" in seen else set()):
+        spec = _PARSERS[name](spec, defaults[name])
+    if "tls" in seen and not spec.tls and (asks_for_tls(hosts) or spec.credentials.uses_tls):
+        raise TargetSpecError("tls=off contradicts https://, ca= or cert=", "leave out one or the other")
+    return _complete(replace(spec, tls=asks_for_tls(hosts) or spec.tls), seen, environment)
 
 
 def _nearest(word: str, known: tuple[str, ...], all_are: str) -> str:
@@ -226,11 +237,8 @@ def _nearest(word: str, known: tuple[str, ...], all_are: str) -> str:
 
 
 def _check_applies(spec: TargetSpec, name: str) -> None:
-    if spec.kind == "zookeeper" and name.lower() in _NOT_SPOKEN:
-        raise TargetSpecError(
-            f"kvbench does not speak {_NOT_SPOKEN[name.lower()]} to ZooKeeper",
-            "use a port that takes plain connections; user= and password= log in by digest",
-        )
+    if name == "kerberos":
+        raise TargetSpecError("kvbench does not support Kerberos", "log in with user= and, for DIGEST-MD5, sasl=on")
     if name not in _OPTIONS:
         where = _LOCAL if spec.is_local else _EXISTING
         known = tuple(n for n, (scope, kinds) in _OPTIONS.items() if scope in (where, _BOTH) and spec.kind in kinds)
@@ -246,7 +254,7 @@ def _check_applies(spec: TargetSpec, name: str) -> None:
         )
     if scope == _EXISTING and spec.is_local:
         raise TargetSpecError(
-            f"{name}= is for an existing cluster; servers that kvbench starts take plain connections",
+            f"{name}= is for an existing cluster; kvbench sets up the servers that it starts (for TLS: tls=on)",
             f"leave it out, or give the cluster: {spec.kind}://host:{DEFAULT_PORTS.get(spec.kind, 2379)}?{name}=...",
         )
 
@@ -259,6 +267,8 @@ def _complete(spec: TargetSpec, seen: set[str], environment: Mapping[str, str]) 
                 f"user={spec.user} has no password", "set KVBENCH_PASSWORD in the environment, or add password=..."
             )
     _check_own(spec, seen)
+    if spec.sasl and not spec.user:
+        raise TargetSpecError("sasl=on is given without user=", "add user=...")
     if spec.password and not spec.user:
         raise TargetSpecError("password= is given without user=", "add user=...")
     if spec.kind == "etcd" and spec.is_local and "user" in seen:
@@ -326,10 +336,13 @@ def _snapshots(spec: TargetSpec, value: str) -> TargetSpec:
     return replace(spec, snapshots=value if value in ("on", "off") else str(int(value)))
 
 
-def _fsync(spec: TargetSpec, value: str) -> TargetSpec:
-    if value not in ("on", "off"):
-        raise TargetSpecError(f"fsync={value} is not possible", "write fsync=on or fsync=off")
-    return replace(spec, fsync=value == "on")
+def _switch(option: str) -> "_Parser":
+    def parse(spec: TargetSpec, value: str) -> TargetSpec:
+        if value not in ("on", "off"):
+            raise TargetSpecError(f"{option}={value} is not possible", f"write {option}=on or {option}=off")
+        return replace(spec, **{option: value == "on"})  # type: ignore[arg-type]
+
+    return parse
 
 
 def _bytes_at_least(option: str, field_name: str, at_least: int, example: str) -> "_Parser":
@@ -429,7 +442,9 @@ _PARSERS: dict[str, _Parser] = {
     "version": _version,
     "members": _members,
     "snapshots": _snapshots,
-    "fsync": _fsync,
+    "fsync": _switch("fsync"),
+    "tls": _switch("tls"),
+    "sasl": _switch("sasl"),
     "cpus": _cpus,
     "intercept": _intercept,
     "port": _port,

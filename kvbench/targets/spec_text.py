@@ -26,9 +26,11 @@ _ITEM = re.compile(r"""\s*(?:(?:command|build)=(?:[^,&"']|&&|"(?:\\.|[^"\\])*"|'
 
 def split_options(query: str) -> list[tuple[str, str]]:
     """Names and values behind the "?", each value decoded. Raises TargetSpecError."""
-    pairs = []
+    pairs: list[tuple[str, str]] = []
     for item in _items(query):
         name, separator, value = item.partition("=")
+        if not separator and pairs and pairs[-1][0].lower() == "password":
+            raise TargetSpecError("the password contains a comma or &", "write %2C or %26, or set KVBENCH_PASSWORD")
         if not separator or not value:
             raise TargetSpecError(f"option {item!r} has no value", f"write {name or 'name'}=value")
         pairs.append((name.strip(), unquote(value.strip())))
@@ -70,18 +72,21 @@ def parse_addresses(kind: str, hosts: str) -> tuple[str, ...]:
     return addresses
 
 
+def asks_for_tls(hosts: str) -> bool:
+    """Whether the hosts are written with https://. Raises TargetSpecError if others have http://."""
+    secure = "https://" in hosts.lower()
+    if secure and "http://" in hosts.lower():
+        raise TargetSpecError("some addresses have https:// and some http://", "reach all members in the same way")
+    return secure
+
+
 def _parse_address(kind: str, address: str) -> str:
-    if address.lower().startswith("https://"):
-        raise TargetSpecError(
-            f"{address!r}: what makes kvbench speak TLS is not https:// but ca=",
-            f"write {kind}://host:port?ca=file.pem",
-        )
-    address = re.sub("^http://", "", address, flags=re.IGNORECASE).rstrip("/")
+    if "@" in address:
+        raise TargetSpecError("an address cannot hold a user", "user and password are options: ?user=NAME")
+    address = re.sub("^https?://", "", address, flags=re.IGNORECASE).rstrip("/")
     found = re.match(r"^(\[[0-9a-fA-F:.]+\]|[^\s:/@\[\]]+)(?::(\d+))?$", address)
     if found is None:
-        raise TargetSpecError(
-            f"{address!r} is no host:port", f"write {kind}://host:{DEFAULT_PORTS[kind]}; user and password are options"
-        )
+        raise TargetSpecError(f"{address!r} is no host:port", f"write {kind}://host:{DEFAULT_PORTS[kind]}")
     port = int(found.group(2) or DEFAULT_PORTS[kind])
     if not 0 < port < 65536:
         raise TargetSpecError(

@@ -15,6 +15,7 @@ path at colons, so its own files are named from the folder that it runs in.
 """
 
 import re
+import ssl
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -74,6 +75,10 @@ class LocalZookeeper(LocalCluster):
         self._java = java
         self._configurations: dict[str, str] = {}
         self.heap_bytes = spec.heap_bytes or default_heap_bytes()
+        if spec.tls and MEMBERS in spec.intercept:
+            self.warnings.append(
+                "only clients use TLS: faults between ZooKeeper's members need their traffic in plain text"
+            )
 
     def prepare(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """Write zoo.cfg, myid and the log configurations; flags go on the command line, where the manifest has them."""
@@ -104,6 +109,7 @@ class LocalZookeeper(LocalCluster):
             f"-Dzookeeper.globalOutstandingLimit={OUTSTANDING_LIMIT}",
             *snapshots.flags,
             *fsync.flags,
+            *(self.certificates.zookeeper_flags() if self.certificates else ()),
             "-cp",
             ":".join(jars.without_colons(self.server.paths, plan.data_folder / "lib")),
             jars.MAIN_CLASS,
@@ -126,11 +132,11 @@ class LocalZookeeper(LocalCluster):
 
     def is_serving(self, member: Member) -> bool:
         """Whether it leads, follows or stands alone."""
-        return server_state(member.address) in _SERVES
+        return server_state(member.address, self.tls) in _SERVES
 
     def not_ready_because(self) -> str:
         """Every member serving, with exactly one leader or one standalone server."""
-        states = {member.name: server_state(member.address) for member in self.members}
+        states = {member.name: server_state(member.address, self.tls) for member in self.members}
         waiting = [name for name, state in states.items() if state not in _SERVES]
         if waiting:
             return f"{', '.join(waiting)} not serving"
@@ -139,11 +145,11 @@ class LocalZookeeper(LocalCluster):
 
     def leader_address(self) -> str | None:
         """The first member that leads or stands alone."""
-        return next((member.address for member in self.members if leads(member.address)), None)
+        return next((member.address for member in self.members if leads(member.address, self.tls)), None)
 
     def counters(self, member: Member) -> dict[str, float]:
         """srvr, whose cost does not depend on the data, and of members started here the number of snapshots written."""
-        found = parse_srvr(four_letter_word(member.metrics_address or member.address, "srvr") or "")
+        found = parse_srvr(four_letter_word(member.metrics_address or member.address, "srvr", self.tls) or "")
         if found and member.data_folder is not None:
             found[SNAPSHOTS] = float(sum(1 for _ in member.data_folder.glob("**/version-2/snapshot.*")))
         return found
@@ -166,15 +172,15 @@ class LocalZookeeper(LocalCluster):
         return ask([self._java, "-version"]).strip().splitlines()
 
 
-def server_state(address: str) -> str:
+def server_state(address: str, tls: ssl.SSLContext | None = None) -> str:
     """ "leader", "follower", "standalone" or the like; "" when the server does not answer or does not serve yet."""
-    found = _MODE.search(four_letter_word(address, "srvr") or "")
+    found = _MODE.search(four_letter_word(address, "srvr", tls) or "")
     return "" if found is None else found.group(1).lower()
 
 
-def leads(address: str) -> bool:
+def leads(address: str, tls: ssl.SSLContext | None = None) -> bool:
     """Whether the server at ``address`` is the leader, or alone."""
-    return server_state(address) in ("leader", "standalone")
+    return server_state(address, tls) in ("leader", "standalone")
 
 
 def default_heap_bytes() -> int:
@@ -185,16 +191,19 @@ def default_heap_bytes() -> int:
 
 
 def _zoo_cfg(plan: MemberPlan, plans: list[MemberPlan], spec: TargetSpec) -> str:
+    port = "secureClientPort" if spec.tls else "clientPort"
     lines = [
         f"tickTime={spec.tick_ms}",
         f"initLimit={max(10, 2 * spec.sync_ticks)}",
         f"syncLimit={spec.sync_ticks}",
         f"dataDir={_HERE}/data",
-        f"clientPort={plan.client_port}",
-        f"clientPortAddress={LOOPBACK}",
+        f"{port}={plan.client_port}",
+        f"{port}Address={LOOPBACK}",
         f"clientPortListenBacklog={LISTEN_BACKLOG}",
         "maxClientCnxns=0",
     ]
+    if spec.tls and MEMBERS not in spec.intercept:
+        lines.append("sslQuorum=true")
     if len(plans) > 1:
         lines += [
             f"server.{member.index + 1}={LOOPBACK}:{member.peer_ports[0]}:{member.peer_ports[1]}" for member in plans

@@ -206,18 +206,18 @@ def test_the_wrong_authority(tls_address: str, certificates: Certificates, tmp_p
     other = make_certificates(tmp_path / "other")
     error = refusal("etcd", tls_address, replace(of_client(certificates), ca=other.ca))
     assert "not signed by the authority given" in str(error)
-    assert "tls_ca" in error.remedy
+    assert "ca=" in error.remedy
 
 
 def test_no_client_certificate_where_one_is_asked_for(tls_address: str, certificates: Certificates) -> None:
     error = refusal("etcd", tls_address, Credentials(ca=certificates.ca))
     assert "asks for" in str(error) and "client certificate" in str(error)
-    assert "tls_cert" in error.remedy
+    assert "cert=" in error.remedy
 
 
 def test_plain_text_to_a_tls_server(tls_address: str) -> None:
     error = refusal("etcd", tls_address)
-    assert "tls_ca" in error.remedy
+    assert "ca=" in error.remedy
 
 
 def test_tls_to_a_plain_server(address: str, certificates: Certificates) -> None:

@@ -139,9 +139,9 @@ def test_nobody_answers(capfd: pytest.CaptureFixture[str]) -> None:
     assert capfd.readouterr() == ("", "")
 
 
-def test_tls_is_refused_by_name() -> None:
-    with pytest.raises(AdminError, match="does not speak TLS to ZooKeeper"):
-        connect("zookeeper", ["127.0.0.1:1"], Credentials(tls=True))
+def test_a_missing_certificate_is_named() -> None:
+    with pytest.raises(AdminError, match="cannot read the CA certificate missing"):
+        connect("zookeeper", ["127.0.0.1:1"], Credentials(ca="missing"))
 
 
 def test_split_prefix() -> None:
