@@ -11,27 +11,31 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
-from importlib.util import find_spec
 from io import FileIO
 from pathlib import Path
-
-import llvmlite
+from typing import Any
 
 from kvbench.cache_folder import cache_folder, make_private, temporary_folder
 from kvbench.jit import sources, target
+from kvbench.jit.arguments import digest
 from kvbench.jit.settings import BOUNDSCHECK
 
 BYTES_MAX = 1 << 30
-"""What a cache may take; all kernels of one version take a few MB."""
+"""What a cache may take; all kernels of one version take about 20 MB with their parts."""
 UNUSED_S = 60 * 86400.0
 """What was not used for so long is removed."""
 IN_USE_S = 3600.0
 """What was used so recently is never removed: a process that started then may still load it."""
 DIGEST_BYTES = 32
 SUFFIX = ".kernel"
+SHIPPED = sources.PACKAGE_ROOT / "_kernels"
+"""The machine code that came with a wheel."""
+
+_uncached: dict[Callable[..., Any], int] = {}
+"""Kernels from outside the package (of tests), numbered. They are compiled in each process."""
 
 
 def folders() -> list[Path]:
@@ -39,39 +43,28 @@ def folders() -> list[Path]:
     return list(dict.fromkeys([cache_folder() / "kernels", temporary_folder() / "kernels"]))
 
 
-@cache
-def environment() -> str:
-    """What machine code and its file's form depend on beside sources."""
-    mode = "boundscheck" if BOUNDSCHECK else "plain"
-    python = str(sys.implementation.cache_tag)
-    return "\0".join((mode, python, version_of("numba"), llvmlite.__version__, target.described()))
+def name_of(module: str, name: str, made_from: Iterable[str] = ()) -> str:
+    """The name of what was made from a module's sources and ``made_from``, for this processor.
+
+    The versions of Python and numba are not in it: machine code calls neither.
+    """
+    texts = (str(BOUNDSCHECK), os.uname().machine, *target.processor(), sources.stamp(module), *made_from)
+    return f"{module.removeprefix('kvbench.')}.{name}-{digest(texts)}"
 
 
-def version_of(package: str) -> str:
-    """An installed package's version, by its folder's name: reading its metadata takes a hundredth of a second."""
-    found = find_spec(package)
-    if found is not None and found.origin is not None:
-        named = list(Path(found.origin).parent.parent.glob(f"{package}-*.dist-info"))
-        if len(named) == 1:
-            return named[0].stem.removeprefix(f"{package}-")
-    from importlib import metadata
-
-    return metadata.version(package)
-
-
-def file_name(name: str, package: str, *made_from: str) -> str:
-    """The name of what was made from ``package``'s sources and ``made_from``, with ``name`` for people."""
-    texts = (environment(), sources.package_stamp(package), name, *made_from)
-    digest = hashlib.sha256("\0".join(texts).encode()).hexdigest()[:32]
-    return f"{package.replace('/', '.')}.{name.replace('<', '').replace('>', '')}-{digest}{SUFFIX}"
+def symbol_of(function: Callable[..., Any], type_names: Iterable[str]) -> str:
+    """The name of a function's code for such arguments."""
+    if sources.is_own(function):
+        return name_of(function.__module__, function.__name__, (str(function.__code__.co_firstlineno), *type_names))
+    return f"{function.__name__}-{_uncached.setdefault(function, len(_uncached))}-{digest(type_names)}"
 
 
 def read(name: str) -> bytes | None:
-    """What was kept under a ``file_name``; None: nothing, or it is damaged."""
-    for folder in folders():
+    """What was kept under ``name``; None: nothing, or it is damaged."""
+    for folder in (SHIPPED, *folders()):
         try:
             path = folder / name
-            if temporary_folder() in path.parents and path.stat().st_uid != os.getuid():
+            if temporary_folder() == folder.parent and path.stat().st_uid != os.getuid():
                 continue
             data = path.read_bytes()
         except OSError:
@@ -84,7 +77,7 @@ def read(name: str) -> bytes | None:
 
 
 def keep(name: str, data: bytes) -> bool:
-    """Keep ``data`` under a ``file_name``. Returns False when no folder takes it; that is said, with the remedy."""
+    """Keep ``data`` under ``name``. Returns False when no folder takes it; that is said, with the remedy."""
     reasons = []
     for folder in folders():
         try:
@@ -156,7 +149,7 @@ def entry_of(path: Path) -> tuple[float, int, Path]:
 
 @contextmanager
 def alone(name: str) -> Iterator[bool]:
-    """Only one process at a time makes what is kept under a ``file_name``: the others wait, and find it.
+    """Only one process at a time makes what is kept under ``name``: the others wait, and find it.
 
     Yields False where nothing can be written, and so nobody waits.
     """
@@ -178,7 +171,7 @@ def alone(name: str) -> Iterator[bool]:
 
 
 def open_lock(name: str) -> FileIO | None:
-    """The lock file for a ``file_name`` in the first folder that can be written. None, which is said: none can."""
+    """The lock file for ``name`` in the first folder that can be written. None, which is said: none can."""
     reasons = []
     for folder in folders():
         try:
@@ -202,7 +195,7 @@ def writable_folder() -> Path | None:
 
 
 def holder(name: str) -> int:
-    """The process that makes what will be kept under a ``file_name``; 0: none, or not known."""
+    """The process that makes what will be kept under ``name``; 0: none, or not known."""
     for folder in folders():
         with suppress(OSError, ValueError):
             return int((folder / f"{name}.lock").read_text())

@@ -4,12 +4,11 @@ Memory is touched for the first time when it is made, as far as it is sure to be
 measurement costs as much as many requests, and one of a huge page more than a thousand microseconds.
 """
 
-from typing import Any
-
 import numpy as np
 import numpy.typing as npt
 
 from kvbench.jit import kernel
+from kvbench.jit.records import Numbers
 from kvbench.rt import atomics
 
 WORD_BITS = 64
@@ -30,14 +29,14 @@ def count(bits: npt.NDArray[np.int64]) -> int:
 
 
 @kernel
-def is_set(bits: Any, place: int) -> bool:
+def is_set(bits: Numbers, place: int) -> bool:
     """Whether a bit is set; one beyond the bitmap never is."""
     word = place >> _WORD_SHIFT
     return bool(0 <= word < len(bits) and (atomics.load(bits, word) >> (place & _WORD_MASK)) & 1 == 1)
 
 
 @kernel
-def change(bits: Any, place: int, to: int) -> bool:
+def change(bits: Numbers, place: int, to: int) -> bool:
     """Make a bit ``to`` (0 or 1). Returns whether it was the other one; for one beyond the bitmap False."""
     word, bit = place >> _WORD_SHIFT, place & _WORD_MASK
     if word < 0 or word >= len(bits) or (atomics.load(bits, word) >> bit) & 1 == to:

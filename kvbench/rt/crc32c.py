@@ -2,8 +2,8 @@
 
 On x86-64 it is SSE4.2's instruction, 8 bytes a step; on other machines, and interpreted, it is eight tables of 256
 ("slicing by 8": Kounavis and Berry, "A systematic approach to building high performance software-based CRC
-generators", 2005). Which one is settled when this module is imported, by the features that numba compiles for; compiled
-code is cached by these too, so that a cache carried to another machine is not used there.
+generators", 2005). Which one is settled when this module is imported, by the features that kernels are built for;
+compiled code is cached by these too, so a cache carried to another machine is not used there.
 """
 
 from typing import Any
@@ -11,7 +11,8 @@ from typing import Any
 import numpy as np
 
 from kvbench.jit import JIT_ENABLED, compiled_in, kernel
-from kvbench.jit.target import features
+from kvbench.jit.records import Buffer
+from kvbench.jit.target import processor
 from kvbench.rt.buffer import load_le64
 
 POLYNOMIAL = 0x82F63B78
@@ -24,7 +25,7 @@ def has_instruction() -> bool:
 
     LLVM counts it as a feature of its own, which every machine with SSE4.2 has.
     """
-    return JIT_ENABLED and {"+sse4.2", "+crc32"} <= set(features().split(","))
+    return JIT_ENABLED and {"+sse4.2", "+crc32"} <= set(processor().features.split(","))
 
 
 def _tables() -> Any:
@@ -47,11 +48,11 @@ _TABLES = _tables()
 
 def step(register: int, word: int) -> int:
     """The register after 8 more bytes, by the instruction."""
-    return crc32c_by_table(int(word).to_bytes(8, "little", signed=True), 0, 8, register ^ MASK) ^ MASK
+    return crc32c_by_table(np.array([word], "<i8").view(np.uint8), 0, 8, register ^ MASK) ^ MASK
 
 
 @kernel
-def crc32c_by_instruction(buf: Any, at: int, size: int, seed: int) -> int:
+def crc32c_by_instruction(buf: Buffer, at: int, size: int, seed: int) -> int:
     """``crc32c`` where ``has_instruction``."""
     register = seed ^ MASK
     words = size >> 3
@@ -63,7 +64,7 @@ def crc32c_by_instruction(buf: Any, at: int, size: int, seed: int) -> int:
 
 
 @kernel
-def crc32c_by_table(buf: Any, at: int, size: int, seed: int) -> int:
+def crc32c_by_table(buf: Buffer, at: int, size: int, seed: int) -> int:
     """``crc32c`` anywhere."""
     register = seed ^ MASK
     words = size >> 3

@@ -5,9 +5,8 @@ read so that it overlaps the one before. The factor comes of the seed: who does 
 collide, which with a factor that is known takes two words and no seed at all.
 """
 
-from typing import Any
-
 from kvbench.jit import compiled_in
+from kvbench.jit.records import Buffer
 from kvbench.rt import buffer
 
 _MASK = (1 << 64) - 1
@@ -17,7 +16,7 @@ LAST = 0xBF58476D1CE4E5B9
 POSITIVE = (1 << 62) - 1
 
 
-def hash_bytes(array: Any, at: int, size: int, seed: int) -> int:
+def hash_bytes(array: Buffer, at: int, size: int, seed: int) -> int:
     """0 .. 2**62 - 1: the hash of ``size`` bytes of ``array`` from ``at`` on."""
     buffer.check(array, at, size)
     data = bytes(array[at : at + size])

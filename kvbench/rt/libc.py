@@ -40,11 +40,13 @@ MADV_DONTNEED = 4
 
 _lib = ctypes.CDLL(None, use_errno=True)
 _I32, _I64, _SIZE, _PTR = ctypes.c_int, ctypes.c_int64, ctypes.c_size_t, ctypes.c_void_p
+DECLARED: dict[str, Any] = {}
+"""The ctypes functions by name. Compiled code takes its signatures from them."""
 
 
 def _declare(name: str, result: Any, *arguments: Any) -> Any:
     """The ctypes function of a libc symbol."""
-    function = getattr(_lib, name)
+    function = DECLARED[name] = getattr(_lib, name)
     function.restype = result
     function.argtypes = arguments
     return function

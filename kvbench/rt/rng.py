@@ -5,11 +5,11 @@ The arithmetic wraps in 64 bits; everything outside sees int64 and float64 only.
 """
 
 import struct
-from typing import Any
 
 import numpy as np
 
 from kvbench.jit import compiled_in, kernel
+from kvbench.jit.records import Buffer
 
 _MASK = (1 << 64) - 1
 GOLDEN = 0x9E3779B97F4A7C15
@@ -29,7 +29,7 @@ def mix(key: int, counter: int) -> int:
     return z - (1 << 64) if z >> 63 else z
 
 
-def fill(target: Any, at: int, size: int, seed: int) -> None:
+def fill(target: Buffer, at: int, size: int, seed: int) -> None:
     """Write ``size`` pseudo-random bytes, a function of ``seed``, to ``target[at:]``.
 
     Word i is seed + i * golden through a multiply between two shift-xors: weaker than ``mix`` and twice as fast, meant

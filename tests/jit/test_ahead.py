@@ -12,7 +12,7 @@ from kvbench.jit.ahead import Group, compile_ahead
 
 pytestmark = pytest.mark.skipif(not ahead.JIT_ENABLED, reason="there is no machine code")
 
-SMALL = Group("a small kernel", "jit_ahead_probe", "make")
+SMALL = Group("a small kernel", "rt.bits", "make")
 
 
 @pytest.fixture(autouse=True)
@@ -83,9 +83,10 @@ def test_who_is_told_to_stop_leaves_nothing(monkeypatch: pytest.MonkeyPatch, tmp
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_process_compiles_the_group(monkeypatch: pytest.MonkeyPatch) -> None:
     """The smallest there is: what reads saved snapshots."""
     assert compile_ahead([ahead.SNAPSHOT_READER], lambda line: None) > 0
     names = [path.name for path in cache.folders()[0].glob("*.kernel")]
     assert any(name.startswith("store.keyspace.hash_kv.hash_some") for name in names)
-    assert cache.read(ahead.SNAPSHOT_READER.file) == b""
+    assert b"hash_kv.hash_some" in cache.read(ahead.SNAPSHOT_READER.file)

@@ -17,6 +17,18 @@ from kvbench.jit.sources import PACKAGE_ROOT
 PACKAGES = ("jit", "rt", "ops", "load", "report")
 """Enough of the package for kernels of ``load``, and one that they do not depend on."""
 
+WATCH = """
+from kvbench.jit import cache, loader
+written, keep = [], cache.keep
+cache.keep = lambda name, data: written.append(name) or keep(name, data)
+
+def origin(name):
+    if any(f".{name}-" in each and each.endswith(".kernel") for each in written):
+        return "compiled"
+    return "loaded" if any(f".{name}-" in each for each in loader.LOADED) else None
+"""
+"""Tells where a kernel's machine code came from."""
+
 PROBE = """
 import json, sys
 import numpy as np
@@ -28,15 +40,15 @@ from kvbench.rt import histogram, rng
 
 chosen = mix.new_mix([Operation(Kind.PUT, 1.0), Operation(Kind.GET, 1.0)], 1)
 jit.compile_for(mix.choose, (chosen, 5))
-again = jit.compile_for(mix.choose, (chosen, 5))
 histogram.bucket_of(5000)
-result = {"choice": int(mix.choose(chosen, 7)), "again": again}
-for name, each in (("choose", mix.choose), ("unit", rng.unit), ("bucket_of", histogram.bucket_of)):
-    stats = each.stats
-    result[name] = [sum(stats.cache_hits.values()), sum(stats.cache_misses.values())]
+result = {"choice": int(mix.choose(chosen, 7))}
+for name in ("choose", "unit", "bucket_of"):
+    result[name] = origin(name)
+result["lowered"] = sorted(name.split("-")[0] for name in written if name.endswith(".part"))
+result["imports_numba"] = "numba" in sys.modules
 print(json.dumps(result))
 """
-"""Calls one kernel of ``load`` (which calls one of ``rt``) and one of ``rt``; says hits and misses of the cache."""
+"""Calls one kernel of ``load`` (which calls one of ``rt``) and one of ``rt``; says what was compiled."""
 
 NOTHING_WRITTEN = """
 import resource, signal
@@ -57,8 +69,8 @@ def tree(tmp_path: Path) -> Path:
             shutil.copytree(source, target / name, ignore=ignore)
         else:
             (target / name).mkdir(parents=True)
-    for name in ("__init__.py", "cache_folder.py"):
-        shutil.copy(PACKAGE_ROOT / name, target / name)
+    for name in PACKAGE_ROOT.glob("*.py"):
+        shutil.copy(name, target)
     (target / "report" / "page.py").write_text("COLOUR = 1\n")
     return target
 
@@ -68,7 +80,7 @@ def start(tree: Path, cache: Path, probe: str = PROBE, **changed: str) -> subpro
     environment = plain | {"PYTHONPATH": str(tree.parent), "KVBENCH_CACHE": str(cache)}
     environment |= {"TMPDIR": str(tree.parent), "PYTHONDONTWRITEBYTECODE": "1"} | changed
     return subprocess.Popen(
-        [sys.executable, "-c", probe],
+        [sys.executable, "-c", WATCH + probe],
         cwd=tree.parent,
         env=environment,
         text=True,
@@ -88,7 +100,7 @@ def probe(tree: Path, cache: Path, **changed: str) -> dict[str, Any]:
     return finish(start(tree, cache, **changed))[0]
 
 
-COMPILED, LOADED = [0, 1], [1, 0]
+COMPILED, LOADED = "compiled", "loaded"
 
 
 @pytest.mark.slow
@@ -96,9 +108,9 @@ def test_a_second_process_compiles_nothing(tree: Path, tmp_path: Path) -> None:
     first, second = probe(tree, tmp_path / "cache"), probe(tree, tmp_path / "cache")
     assert first["choose"] == first["bucket_of"] == COMPILED
     assert second["choose"] == second["bucket_of"] == LOADED
-    assert second["unit"] == [0, 0]  # its code is part of its caller's
+    assert second["unit"] is None  # its code is part of its caller's
     assert first["choice"] == second["choice"]
-    assert first["again"] == second["again"] == 0.0
+    assert first["imports_numba"] and not second["imports_numba"]
 
 
 @pytest.mark.slow
@@ -110,12 +122,14 @@ def test_an_edit_below_recompiles_what_is_above_and_an_edit_elsewhere_nothing(tr
     edited = tree / "rt" / "rng.py"
     edited.write_text(edited.read_text() + "\nCHANGED = 1\n")
     after = probe(tree, cache)
-    assert after["choose"] == after["bucket_of"] == COMPILED
+    assert (after["choose"], after["bucket_of"]) == (COMPILED, LOADED)
+    assert "rt.rng.unit" in after["lowered"]
     edited = tree / "load" / "plan.py"
     edited.write_text(edited.read_text() + "\nCHANGED = 1\n")
     after = probe(tree, cache)
     assert after["choose"] == COMPILED
     assert after["bucket_of"] == LOADED
+    assert after["lowered"] == ["load.mix.choose"]
 
 
 @pytest.mark.slow
@@ -156,8 +170,8 @@ from kvbench.rt import rng
 
 numbers = np.array([1, 10], np.int64)
 result = {"results": [callers.twice(numbers), callers.once(numbers), int(rng.far(numbers, 2))]}
-for name, each in (("twice", callers.twice), ("once", callers.once), ("far", rng.far)):
-    result[name] = [sum(each.stats.cache_hits.values()), sum(each.stats.cache_misses.values())]
+for name in ("twice", "once", "far"):
+    result[name] = origin(name)
 print(json.dumps(result))
 """
 
@@ -185,10 +199,10 @@ def test_an_entry_whose_code_is_gone_is_compiled_for_what_calls_it(tree: Path, t
     edited.write_text(plain + ENTRY)
     (tree / "load" / "callers.py").write_text(CALLERS)
     first = finish(start(tree, tmp_path / "cache", ENTRY_PROBE))[0]
-    (far,) = (tmp_path / "cache").rglob("rt.rng.far-*")
+    (far,) = (tmp_path / "cache").rglob("rt.rng.far-*.kernel")
     far.unlink()
     second = finish(start(tree, tmp_path / "cache", ENTRY_PROBE))[0]
-    assert second == {**first, "twice": LOADED, "once": LOADED}
+    assert second == {**first, "once": LOADED}
 
 
 @pytest.mark.slow
@@ -213,7 +227,7 @@ def test_each_mode_has_code_of_its_own(tree: Path, tmp_path: Path) -> None:
 def test_damaged_code_is_compiled_anew(tree: Path, tmp_path: Path) -> None:
     cache = tmp_path / "cache"
     probe(tree, cache)
-    for damaged in cache.rglob("*.kernel"):
+    for damaged in (*cache.rglob("*.kernel"), *cache.rglob("rt.rng.unit-*.part")):
         damaged.write_bytes(damaged.read_bytes()[:-20])
     assert probe(tree, cache)["choose"] == COMPILED
     assert probe(tree, cache)["choose"] == LOADED
@@ -253,10 +267,9 @@ def test_a_full_disk_is_said_and_stops_nothing(tree: Path, tmp_path: Path) -> No
 
 @pytest.mark.slow
 def test_interpreted_there_is_nothing_to_compile(tree: Path, tmp_path: Path) -> None:
-    """No dispatcher, so no statistics; and the choice is the compiled one's."""
-    plain = PROBE.split("for name, each")[0] + "print(json.dumps(result))"
-    interpreted, _ = finish(start(tree, tmp_path / "cache", plain, NUMBA_DISABLE_JIT="1"))
-    assert interpreted == {"choice": probe(tree, tmp_path / "cache")["choice"], "again": 0.0}
+    interpreted = probe(tree, tmp_path / "cache", NUMBA_DISABLE_JIT="1")
+    assert interpreted["choose"] is None and not interpreted["imports_numba"]
+    assert interpreted["choice"] == probe(tree, tmp_path / "cache")["choice"]
 
 
 @pytest.fixture
@@ -268,8 +281,8 @@ def folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
 
 
 def test_a_file_appears_whole_or_not_at_all(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    name = kept.file_name("kernel", "rt", "a signature")
-    assert name != kept.file_name("kernel", "rt", "another") and name != kept.file_name("kernel", "ops", "a signature")
+    name = kept.name_of("kvbench.rt.rng", "kernel", ["a signature"])
+    assert name != kept.name_of("kvbench.rt.rng", "kernel", ["another"])
     assert kept.keep(name, b"code") and kept.read(name) == b"code"
 
     def interrupted(source: str, target: Path) -> None:
@@ -284,7 +297,7 @@ def test_a_file_appears_whole_or_not_at_all(folder: Path, monkeypatch: pytest.Mo
 
 def test_who_finds_code_waits_for_nobody(folder: Path) -> None:
     """Readers take no lock; of those who miss something one holds it, and says which process it is."""
-    name = kept.file_name("kernel", "rt")
+    name = kept.name_of("kvbench.rt.rng", "kernel")
     with kept.alone(name) as can_keep:
         assert can_keep and kept.holder(name) == os.getpid()
         kept.keep(name, b"code")

@@ -1,16 +1,15 @@
 """Kernels are the same from Python, within other kernels, and interpreted."""
 
+import math
 from typing import Any
 
-import numba
 import numpy as np
 import pytest
-from llvmlite.binding import parse_bitcode
-from numba import int64
 
 from kvbench import jit
-from kvbench.jit.dispatchers import OPTIONS
-from kvbench.jit.libraries import WholeCompiler, short_name
+from kvbench.jit import cache, loader
+
+compiled_only = pytest.mark.skipif(not jit.JIT_ENABLED, reason="there is no machine code")
 
 
 @jit.kernel
@@ -21,10 +20,7 @@ def outside(value: int) -> int:
 
 def test_kernels_outside_the_package_are_not_kept() -> None:
     assert outside(1) == 2
-    assert jit.is_compiled(outside)
-    if jit.JIT_ENABLED:
-        assert not any(outside.stats.cache_hits.values())  # type: ignore[attr-defined]
-        assert type(outside._cache).__name__ == "NullCache"  # type: ignore[attr-defined]
+    assert not list(cache.folders()[0].glob("outside-*"))
 
 
 @jit.kernel
@@ -43,30 +39,6 @@ def sums_of_scaled(value: int) -> int:
 def divided(numerator: float, denominator: float) -> float:
     """A division that kernels may make."""
     return numerator / denominator
-
-
-def test_long_types_make_short_names() -> None:
-    short = short_name("f", [int64])
-    assert short == short_name("f", [int64]) != short_name("g", [int64])
-    names = set()
-    for count in (50, 51):
-        kind = numba.typeof(np.zeros(1, np.dtype([(f"field_{i}", np.int64) for i in range(count)])))
-        assert len(str(kind)) > 1000
-        names |= {short_name("f", [kind]), short_name("f", [kind, int64]), short_name("f", [kind], uid=1)}
-    assert len(names) == 6
-    assert max(map(len, names)) < 100
-
-
-@pytest.mark.skipif(not jit.JIT_ENABLED, reason="there is no machine code")
-def test_what_is_kept_is_machine_code_and_names_alone() -> None:
-    kernel: Any = numba.njit(pipeline_class=WholeCompiler, **OPTIONS)(lambda value: value + 1)
-    kernel.compile((int64,))
-    _, form, (machine_code, names) = kernel.overloads[(int64,)].library.serialize_using_object_code()
-    assert form == "object"
-    assert machine_code.startswith(b"\x7fELF")
-    functions = parse_bitcode(names).functions
-    assert len(list(functions)) == 3  # itself, and what Python and C call
-    assert all(len(list(function.blocks)) == 1 for function in functions)
 
 
 def test_a_kernel_is_the_same_from_python_and_within_another() -> None:
@@ -95,8 +67,7 @@ def test_fields_of_every_width_share_a_kernels_code() -> None:
     rows = np.array([(-(1 << 40), -5, (1 << 32) - 1, 255)], WIDTHS)
     assert sum_of_doubled(rows) == 2 * (-(1 << 40) - 5 + (1 << 32) - 1 + 255)
     if jit.JIT_ENABLED:
-        part = doubled.get_overload.__self__  # type: ignore[attr-defined]
-        assert list(part.overloads) == [(int64,)]
+        assert len(doubled._numba_type_.signatures) == 1
 
 
 @jit.entry
@@ -116,10 +87,7 @@ def test_an_entry_is_the_same_from_python_and_within_a_kernel_and_compiled_once(
     assert sum_of_far(rows) == 7 * 3 + 7 * 4
     assert far(rows, 2) == 14
     if jit.JIT_ENABLED:
-        assert len(far.overloads) == 1  # type: ignore[attr-defined]
-        (caller,) = sum_of_far.overloads.values()  # type: ignore[attr-defined]
-        (called,) = far.overloads.values()  # type: ignore[attr-defined]
-        assert caller.library._final_module.get_function(called.fndesc.llvm_func_name).is_declaration
+        assert len([symbol for symbol in loader.LOADED if symbol.startswith("far-")]) == 1
 
 
 def test_compiled_division_by_zero_does_not_raise() -> None:
@@ -128,3 +96,35 @@ def test_compiled_division_by_zero_does_not_raise() -> None:
     else:
         with pytest.raises(ZeroDivisionError):
             divided(1.0, 0.0)
+
+
+@jit.kernel
+def echo(flag, small, large, fraction, row):
+    row["u8"] += 1
+    return not flag, small, large, fraction, row["i32"]
+
+
+def test_numbers_and_records_go_in_and_numbers_come_back():
+    rows = np.array([(7, -5, 1, 4)], WIDTHS)
+    assert echo(True, np.int32(-3), (1 << 64) - 1, 0.25, rows[0]) == (False, -3, (1 << 64) - 1, 0.25, -5)
+    assert rows[0]["u8"] == 5
+
+
+@jit.kernel
+def misspelt(rows):
+    return rows[0]["i46"]
+
+
+@compiled_only
+def test_an_error_names_the_kernel_that_has_it_and_not_its_callers():
+    with pytest.raises(TypeError, match=r"(?s)^cannot compile [\w.]*misspelt:.*i46") as raised:
+        jit.kernel(lambda rows: misspelt(rows))(np.zeros(1, WIDTHS))
+    assert "lambda" not in str(raised.value)
+
+
+@compiled_only
+def test_what_would_tie_machine_code_to_one_python_is_refused():
+    with pytest.raises(TypeError, match="only numbers and tuples of numbers"):
+        jit.kernel(lambda rows: rows)(np.zeros(1))
+    with pytest.raises(TypeError, match="may use only libc"):
+        jit.kernel(lambda value: math.gamma(value))(1.5)

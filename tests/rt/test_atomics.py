@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from numba.core.errors import TypingError
 
 from kvbench.jit import JIT_ENABLED, kernel
 from kvbench.rt import atomics
@@ -78,7 +77,7 @@ def test_additions_of_several_threads_all_count() -> None:
 @pytest.mark.parametrize("array", [np.zeros(4, np.int32), np.zeros((2, 2), np.int64), np.zeros(8, np.int64)[::2]])
 def test_compiling_for_another_kind_of_array_is_refused(array: Any) -> None:
     if JIT_ENABLED:
-        with pytest.raises(TypingError, match="contiguous int64 arrays"):
+        with pytest.raises(TypeError, match="contiguous int64 arrays"):
             load(array, 0)
     else:
         assert load(np.zeros(4, np.int64), 0) == 0

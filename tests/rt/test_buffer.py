@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from numba.core.errors import TypingError
 
 from kvbench.jit import BOUNDSCHECK, JIT_ENABLED, kernel
 from kvbench.rt import buffer
@@ -202,7 +201,7 @@ def test_integers_outside_the_array_are_refused(at: int) -> None:
 @pytest.mark.parametrize("array", [np.zeros(16, np.int64), np.zeros((4, 4), np.uint8), np.zeros(32, np.uint8)[::2]])
 def test_compiling_for_another_kind_of_array_is_refused(array: Any) -> None:
     if JIT_ENABLED:
-        with pytest.raises(TypingError, match="contiguous uint8 arrays"):
+        with pytest.raises(TypeError, match="contiguous uint8 arrays"):
             load_le64(array, 0)
     else:
         assert load_le64(np.zeros(16, np.uint8), 0) == 0

@@ -1,17 +1,19 @@
-"""Tuples of arrays passed by address: what kernels see of them is what Python sees, whatever is in them."""
+"""Bundles: what kernels see of them is what Python sees, whatever is in them."""
 
+import copy
+import weakref
 from typing import Any, NamedTuple
 
-import numba
 import numpy as np
 import pytest
 
 from kvbench import jit
-from kvbench.jit import tuples
+from kvbench.jit import arguments
 
 ROW = np.dtype([("number", np.int64), ("small", np.uint8)], align=True)
 
 
+@jit.bundle
 class Inner(NamedTuple):
     """A tuple in a tuple."""
 
@@ -19,13 +21,15 @@ class Inner(NamedTuple):
     bytes: Any
 
 
+@jit.bundle
 class Pair(NamedTuple):
-    """Of two tuples of one type: to numba another kind of tuple."""
+    """Of two tuples of one type."""
 
     first: Any
     second: Any
 
 
+@jit.bundle
 class Outer(NamedTuple):
     """Of everything that a subsystem has."""
 
@@ -36,6 +40,7 @@ class Outer(NamedTuple):
     pair: Any
 
 
+@jit.bundle
 class Plain(NamedTuple):
     """Of no arrays."""
 
@@ -125,21 +130,34 @@ def test_one_of_two_may_be_chosen() -> None:
     assert chosen(outer(), other, False) == 303 + 605
 
 
-@pytest.mark.skipif(not jit.JIT_ENABLED, reason="there is no machine code")
-def test_a_tuple_is_one_argument() -> None:
-    seen(outer())
-    kind = numba.typeof(outer())
-    assert tuples.is_block(kind)
-    context = seen.targetctx  # type: ignore[attr-defined]
-    assert str(context.get_argument_type(kind)).endswith("*")
-
-
-@pytest.mark.skipif(not jit.JIT_ENABLED, reason="there is no machine code")
-def test_plain_tuples_stay_as_numba_has_them() -> None:
+def test_a_bundle_may_hold_numbers():
     assert sum_of_plain(Plain(1, 2.5)) == 3.5
 
 
-def test_what_is_not_such_a_tuple_is_refused() -> None:
-    if jit.JIT_ENABLED:
-        with pytest.raises((TypeError, numba.core.errors.TypingError)):
-            seen(outer()._replace(numbers=["no array"]))
+def test_a_copy_has_its_own_arrays():
+    original = outer()
+    changed(original, 1)
+    twin = copy.deepcopy(original)
+    changed(twin, 2)
+    assert (original.numbers[0], twin.numbers[0]) == (1, 3)
+
+
+def test_a_call_keeps_no_array_alive():
+    held = outer()
+    seen(held)
+    array = weakref.ref(held.inner.rows)
+    del held
+    assert array() is None
+
+
+def test_values_that_need_other_code_have_other_type_names():
+    one, two = np.zeros(3, np.int64), np.zeros(3, np.int32)
+    values = [1, True, 1.5, 1 << 63, one, two, one[::2], np.zeros((2, 2), np.int64), np.frombuffer(bytes(8), np.int64)]
+    values += [Pair(one, two), Pair(one, one), Inner(one, one), np.zeros(1, ROW), np.zeros(1, ROW)[0]]
+    assert len(set(arguments.pack_all(values)[0])) == len(values)
+
+
+@pytest.mark.parametrize("value", ["text", (1, 2), Pair(1, ["no array"])])
+def test_other_values_are_refused(value):
+    with pytest.raises(TypeError, match="kernels take numbers, arrays, records and @bundle"):
+        arguments.pack(value)
