@@ -12,6 +12,7 @@ NAMES = (
     "mixed", "paced", "put", "put-2m", "put-2m-256b-keys", "smoke", "watch-fanout", "ycsb-a", "ycsb-b",
     "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f",
     "partition", "leader-cut-off", "disk-slow", "disk-full", "flood",
+    "rolling-upgrade", "delete-all-restore", "oscon-demo",
 )  # fmt: skip
 
 

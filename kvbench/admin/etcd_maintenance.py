@@ -93,7 +93,7 @@ class EtcdMaintenance(EtcdAdmin):
         with open_channel(self._addresses[0], self._tls) as channel:
             call = channel.unary_stream(method.path, method.request.SerializeToString, method.response.FromString)
             try:
-                yield call(request, timeout=timeout_s)
+                yield iter(call(request, timeout=timeout_s))
             except grpc.RpcError as error:
                 doing = f"calling {method.path}"
                 raise AdminError(*explain(error, self._addresses[:1], doing, self._credentials.uses_tls)) from error

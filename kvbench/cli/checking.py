@@ -17,7 +17,7 @@ from kvbench.run.checks import parse_targets
 from kvbench.run.display import make_display
 from kvbench.run.request import ExitCode
 from kvbench.run.rounds import FAILED, OK, UNKNOWN, VIOLATED, Rounds, Verdict
-from kvbench.run.shortened import load_shortened
+from kvbench.run.shortened import has_maintenance, load_shortened
 
 SAID = {OK: "nothing lost", VIOLATED: "LOST OR WRONG", UNKNOWN: "unknown", FAILED: "failed"}
 EXIT_CODES = {VIOLATED: ExitCode.INVALID_RUN, FAILED: ExitCode.TARGET_FAILED, UNKNOWN: ExitCode.INCONCLUSIVE}
@@ -75,7 +75,9 @@ def load(names: Sequence[str]) -> tuple[list[Workload], list[str]]:
             found.append(load_shortened(name))
         except ConfigError as error:
             left_out.append(f"{name} is not checked: {error}")
-    return found, left_out
+    slow = [workload for workload in found if has_maintenance(workload)]
+    left_out += [f"{each.name} is checked only when named: its steps cannot be cut short" for each in slow]
+    return [workload for workload in found if workload not in slow], left_out
 
 
 def show(verdicts: Sequence[Verdict]) -> None:

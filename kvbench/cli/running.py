@@ -2,6 +2,8 @@
 
 import secrets
 import sys
+from contextlib import closing
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
@@ -20,7 +22,8 @@ from kvbench.run.request import RunRequest
 
 def run_command(
     *, workload: str, targets: tuple[str, ...], settings: tuple[str, ...], out: Path | None, as_json: bool,
-    engine: str, load_threads: int | None, load_cpus: str | None, seed: int | None, yes: bool, **rest: object,
+    engine: str, load_threads: int | None, load_cpus: str | None, seed: int | None, yes: bool,
+    data: Path | None = None, live: bool | None = None, live_port: int = 0, **rest: object,
 ) -> int:  # fmt: skip
     """Carry out one ``kvbench run``. Returns the exit code."""
     drawn = secrets.randbelow(2**31) if seed is None else seed
@@ -36,11 +39,22 @@ def run_command(
         engine = CONTROL
     loaded = with_load(found, threads=load_threads, cpus=parse_cpus(load_cpus), seed=drawn)
     request = make_request(loaded, targets, out, engine, drawn, rest)
+    if data is not None:
+        request = replace(request, data=data.expanduser().absolute())
     if not yes:
         confirm(request)
-    outcome = run_all(request, make_display())
+    is_live = (loaded.live or live_port > 0) if live is None else live
+    outcome = run_live(request, live_port) if is_live else run_all(request, make_display())
     show(request, outcome, as_json)
     return int(outcome.exit_code)
+
+
+def run_live(request: RunRequest, port: int) -> RunOutcome:
+    """``run_all`` with the live view."""
+    from kvbench.live.session import LiveSession
+
+    with closing(LiveSession(request.workload, make_display(), port)) as session:
+        return run_all(replace(request, observer=session), session)
 
 
 def make_request(

@@ -157,6 +157,9 @@ def _lost(side: Side) -> str:
         return ""
     if "violated" in verdicts:
         return ", and something was LOST or WRONG"
+    checks = [run["check"] for run in side.runs if run.get("check")]
+    if verdicts == {"ok"} and any(check.get("rolled_back_writes") or check.get("deleted_keys") for check in checks):
+        return ", no unexpected loss"
     return ", nothing lost" if verdicts == {"ok"} else ", whether anything was lost is unknown"
 
 

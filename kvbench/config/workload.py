@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from kvbench.config.application import ApplicationPlan, application_of
 from kvbench.config.faults import CLIENT, faults_of, rules_of
 from kvbench.config.rate_cap import capped
 from kvbench.config.source import ConfigError, Document, nearest
@@ -54,6 +55,8 @@ class Workload:
     placing: "PodsWorkload | None" = None
     """The nodes and pods of one that places pods; ``config.pods_run`` makes its plan."""
     faults: tuple[Fault, ...] = ()
+    live: bool = False
+    application: ApplicationPlan | None = None
 
 
 WORKLOADS_FOLDER = Path(__file__).parent.parent / "_workloads"
@@ -113,7 +116,10 @@ def load_workload(name: str | os.PathLike[str], settings: Sequence[str] = ()) ->
     question, description = " ".join(top.text("question").split()), top.text("description").strip()
     plan = capped(_plan(top), top.table("load", LOAD).number("max_rate_ops_s"))
     faults = faults_of(top, plan.phases)
-    return Workload(path.stem, question, plan, description, path, tuple(settings), tuple(document.notes), faults=faults)
+    return Workload(
+        path.stem, question, plan, description, path, tuple(settings), tuple(document.notes), faults=faults,
+        live=top.flag("live"), application=application_of(top, plan.phases),
+    )  # fmt: skip
 
 
 def effective(workload: Workload) -> dict[str, Any]:
@@ -175,7 +181,7 @@ def with_load(
 
 def _check_top_names(top: Table) -> None:
     """Refuse unknown top-level keys; one that is a key of some table gets that table's name in the answer."""
-    known = (*TOP, *TABLES, "operations", "phases", "faults")
+    known = (*TOP, *TABLES, "operations", "phases", "faults", "application", "application_events")
     for key in top.values:
         if key in known:
             continue

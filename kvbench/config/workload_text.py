@@ -5,6 +5,7 @@ import textwrap
 from collections.abc import Mapping
 from typing import Any
 
+from kvbench.config.application import APPLICATION, APPLICATION_EVENT
 from kvbench.config.faults import CLIENT, FAULT
 from kvbench.config.pods_keys import BUDGETS, EVENTS, NAMESPACES, NODES, PODS, SCHEDULER, STORE
 from kvbench.config.source import Document
@@ -25,6 +26,8 @@ TABLES: Mapping[str, tuple[str, KeyTable]] = {
     "[[phases]]": ("One table for each stretch of load, in order.", PHASE),
     "[gate]": ("What `kvbench gate` does with the workload, as far as its options do not say it.", GATE),
     "[[faults]]": ("One table for each member, or several, to be broken while there is load (faults.md).", FAULT),
+    "[application]": ("A service that finds its replicas through the store, in the live view (live.md).", APPLICATION),
+    "[[application_events]]": ("One table for each change to its replicas.", APPLICATION_EVENT),
 }
 POD_TABLES: Mapping[str, tuple[str, KeyTable]] = {
     "[scheduler]": ("How decisions are made.", SCHEDULER),
@@ -99,7 +102,7 @@ def starting_file(name: str) -> str:
         f"question = {toml(workload.question)}",
         f"description = {_long(workload.description)}",
         "",
-        *_settings(values, {"check": TOP["check"]}),
+        *_settings(values, {key: TOP[key] for key in ("check", "live")}),
     ]
     for title, (meaning, keys) in TABLES.items():
         name = title.strip("[]")

@@ -2,9 +2,10 @@
 
 import itertools
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from typing import Any
 
 from kvbench.artifact import schema, timeline
 from kvbench.artifact.writer import Writer
@@ -39,6 +40,9 @@ class During:
     """Where the load's connections go, in the engine's order."""
     seed: int
     warnings: list[str] = field(default_factory=list)
+    on_event: Callable[[str, Mapping[str, Any]], None] = lambda kind, fields: None
+    on_seen: Callable[[Seen], None] = lambda rows: None
+    """For the live view: each event of a fault or mark, and what clients saw since the last call."""
     _phase: Phase | None = None
     schedule: Schedule | None = None
     """The current phase's faults; None between phases, and on a cluster that kvbench did not start."""
@@ -83,6 +87,7 @@ class During:
     def _event(self, kind: str, **fields: object) -> None:
         self._happened = True
         self.writer.event(kind, **fields)
+        self.on_event(kind, fields)
 
     def look(self) -> None:
         """Ten times a second: take marks in, and keep or write what clients saw."""
@@ -94,6 +99,7 @@ class During:
         rows = self.engine.seen()
         if not len(rows):
             return
+        self.on_seen(rows)
         self._kept.append(rows)
         newest = int(rows["step"].max())
         if self._happened or self.is_under_way:

@@ -11,16 +11,19 @@ from kvbench.admin.addresses import numeric_address
 from kvbench.check.events import check_events
 from kvbench.check.findings import Verdict, Violation
 from kvbench.check.leases import GRACE_NS, check_leases
-from kvbench.check.promises import LAST_LOOK, Judgement, judge
+from kvbench.check.promises import LAST_LOOK, Judgement
 from kvbench.check.proof import smallest, text_of
+from kvbench.check.restores import Restore, count_deleted, judge_branches, split_branches
 from kvbench.load.engine import FastEngine
 from kvbench.load.history import LEASES, cost_ns
 from kvbench.load.interface import EngineError, LoadEngine
 from kvbench.load.keys import new_keyspace, write_key
 from kvbench.load.plan import Operation, Phase, Plan
+from kvbench.maintenance.journal import Journal
 from kvbench.measure import machine
 from kvbench.ops.history import CAS, DELETE, EVENT, FAILED, WRITE
 from kvbench.ops.kinds import Kind
+from kvbench.run.deletions import deletion_rows
 from kvbench.run.last_look import LastLook, run_phase
 from kvbench.run.request import Display, ExitCode, RunFailure
 from kvbench.targets.spec import TargetSpec
@@ -65,6 +68,10 @@ class Checked:
     undecided: tuple[str, ...] = ()
     not_checked: tuple[str, ...] = ()
     """What of the workload no check looked at."""
+    rolled_back_writes: int = 0
+    """Acknowledged after a backup, and discarded by restoring it."""
+    deleted_keys: int = 0
+    """Keys of the load that a ``delete-all`` step deleted and no restore brought back."""
 
 
 class RunCheck:
@@ -82,30 +89,34 @@ class RunCheck:
         numeric = [numeric_address(address) for address in addresses]
         self.last = LastLook(plan, spec, numeric, label, display, self.undecided)
 
-    def carry_out(self, folder: Path) -> Checked:
+    def carry_out(self, folder: Path, journal: Journal) -> Checked:
         """Read everything back, and check it all. Writes PROOF to ``folder`` unless all is well."""
         history = self.engine.history
+        restores = [Restore(backup.requested_ns, backup.revision, at_ns) for backup, at_ns in journal.restores]
         if self.plan.watchers:
-            self.settle()
+            self.settle(restores)
         rows, leases = self.without_leases(history.rows())
+        if len(leases) and (restores or journal.deletions):
+            self.not_checked.append("leases, which delete-all and restore end or bring back")
+            leases = leases[:0]
         keys = np.unique(rows["key"][np.isin(rows["act"], (WRITE, CAS, DELETE)) & (rows["seen"] != FAILED)])
         looks: list[History] = []
         if len(keys):
             looks = self.last.at_keys(keys)
-            rows = np.concatenate([rows, *looks])
+            rows = np.concatenate([rows, *deletion_rows(journal.deletions, self.plan, keys), *looks])
         if history.lost or history.overrun:
             missing = history.lost + history.overrun
             self.undecided.append(f"{missing:,} operations are not in the history: load less, or for a shorter time")
         start = time.monotonic()
         listed, judgement = self.listed(), NOTHING
         if self.has_memory(len(rows)):
-            judgement = judge(rows, self.spec.kind, listed)
+            judgement = judge_branches(rows, self.spec.kind, listed, restores)
             if len(judgement.lost_keys):
                 # A member that answered a read wrongly, or lagged behind, may hold what it should.
                 again = self.last.at_keys(judgement.lost_keys)
                 looks += again
                 rows = np.concatenate([rows, *again])
-                judgement = judge(rows, self.spec.kind, listed)
+                judgement = judge_branches(rows, self.spec.kind, listed, restores)
         is_equal = self.last.at_members(looks)
         proofs = [(each, rows) for each in judgement.violations]
         proofs += [(each, leases) for each in check_leases(leases, int(1e9 * self.ttl_s()), LAST_LOOK)]
@@ -131,6 +142,8 @@ class RunCheck:
             violations=tuple(violations),
             undecided=tuple(self.undecided),
             not_checked=tuple(self.not_checked),
+            rolled_back_writes=judgement.rolled_back_writes,
+            deleted_keys=count_deleted(rows, restores),
         )
         if verdict != Verdict.OK:
             text = self.proof(found, proofs)
@@ -202,13 +215,14 @@ class RunCheck:
             )
         return needed <= free
 
-    def settle(self) -> None:
+    def settle(self, restores: list[Restore]) -> None:
         """Let watches tell what they still have to, for a while."""
         deadline = time.monotonic() + SETTLE_S
         events = -1
         while time.monotonic() < deadline:
             run_phase(self.engine, QUIET)
             rows = self.engine.history.rows()
+            rows = rows[split_branches(rows, restores)[-1]]
             before, events = events, int((rows["act"] == EVENT).sum())
             if events == before and not (self.spec.store_kind.watches_carry_revisions and check_events(rows)):
                 return
@@ -227,7 +241,11 @@ def sentence_of(found: Checked) -> str:
     if found.verdict == "ok":
         cost = f"{found.history_bytes / 1e6:,.1f} MB, and {found.history_cpu_ns_per_operation:,.0f} ns of CPU time each"
         left_out = f"; not checked: {', '.join(found.not_checked)}" if found.not_checked else ""
-        return f"nothing lost: {checked} (keeping their history took {cost}){left_out}"
+        intended = {
+            "writes that the restore rolled back": found.rolled_back_writes, "keys of delete-all": found.deleted_keys,
+        }  # fmt: skip
+        losses = " and ".join(f"the {count:,} {what}" for what, count in intended.items() if count)
+        return f"nothing lost{losses and f' except {losses}'}: {checked} (keeping their history took {cost}){left_out}"
     if found.verdict == "unknown":
         return f"unknown: {found.undecided[0]}"
     if found.lost_keys:

@@ -4,7 +4,7 @@ import sys
 import time
 from typing import TextIO
 
-from rich.console import Console
+from rich.console import Console, RenderableType
 from rich.live import Live
 from rich.markup import escape
 from rich.progress_bar import ProgressBar
@@ -93,9 +93,6 @@ class TerminalDisplay:
 
     def update(self, phase: PhaseView) -> None:
         """Draw the phase."""
-        if self._live is None:
-            self._live = Live(console=self._console, refresh_per_second=REFRESH_PER_S, transient=True)
-            self._live.start()
         grid = Table.grid(padding=(0, 1))
         for no_wrap in (True, True, False):
             grid.add_column(no_wrap=no_wrap, overflow="fold")
@@ -104,7 +101,14 @@ class TerminalDisplay:
             f"{clock(phase.left_s)} left",
             escape(describe(phase)),
         )
-        self._live.update(grid)
+        self.draw(grid)
+
+    def draw(self, content: RenderableType) -> None:
+        """Replace what was drawn last."""
+        if self._live is None:
+            self._live = Live(console=self._console, refresh_per_second=REFRESH_PER_S, transient=True)
+            self._live.start()
+        self._live.update(content)
 
     def phase_done(self, phase: PhaseView) -> None:
         """Replace the bar by the phase's totals."""

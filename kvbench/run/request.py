@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Protocol
 
 from kvbench.config.workload import Workload
+from kvbench.run.observer import Observer
 from kvbench.run.stop_rules import StopRule
 from kvbench.targets.spec import TargetSpec
 
@@ -58,6 +59,8 @@ class RunRequest:
     """The command line, for the manifest."""
     data: Path | None = None
     """A snapshot that every cluster starts from."""
+    observer: Observer | None = None
+    """The live view."""
 
 
 @dataclass

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from kvbench.config.application import APPLICATION, APPLICATION_EVENT
 from kvbench.config.faults import FAULT
 from kvbench.config.workload import load_workload, packaged_workloads
 from kvbench.config.workload_keys import GATE, KEYS, LOAD, OPERATION, PHASE, TOP, VALUES, WATCH
@@ -24,7 +25,8 @@ def test_a_file_to_start_from_is_the_same_workload(name: str, tmp_path: Path) ->
 def test_a_file_to_start_from_has_every_key_with_a_value_that_it_takes(tmp_path: Path) -> None:
     text = starting_file("put")
     assert all(len(line) <= 120 for line in text.splitlines())
-    text = text.replace("#[[faults]]\n", "")
+    text, application = text.replace("#[[faults]]\n", "").split("[application]")
+    assert set(tomllib.loads(NOT_SET.sub("", application))) == {*APPLICATION, *APPLICATION_EVENT}
     text, faults = text[: text.index("\n#at_s")], text[text.index("\n#at_s") :]
     assert set(tomllib.loads(NOT_SET.sub("", faults))) == set(FAULT)
     everything = tomllib.loads(NOT_SET.sub("", text))

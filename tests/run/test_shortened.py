@@ -10,9 +10,10 @@ from kvbench.run.shortened import FAULT_S, PODS, REQUESTS, load_shortened
 WORKLOADS, LEFT_OUT = load(())
 
 
-def test_only_what_goes_through_no_store_is_left_out() -> None:
-    assert {*packaged_workloads(), *packaged_pods()} - {each.name for each in WORKLOADS} == {"pods-openb"}
-    assert len(LEFT_OUT) == 1 and "which only `kvbench schedule pods-openb" in LEFT_OUT[0]
+def test_only_what_goes_through_no_store_or_takes_minutes_is_left_out() -> None:
+    left_out = {"pods-openb", "delete-all-restore", "oscon-demo", "rolling-upgrade"}
+    assert {*packaged_workloads(), *packaged_pods()} - {each.name for each in WORKLOADS} == left_out
+    assert len(LEFT_OUT) == len(left_out) and "which only `kvbench schedule pods-openb" in LEFT_OUT[0]
 
 
 @pytest.mark.parametrize("name", [each.name for each in WORKLOADS])
