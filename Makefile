@@ -7,6 +7,7 @@
 # make gate    is this working tree slower than the last release? The built-in stores of both, in turns (5 minutes)
 # make soak    20,000 simulated runs of the built-in store (SEEDS=n for another number; half an hour)
 # make kernels how long a machine that never ran kvbench spends on compiling, by group of kernels
+# make wheel   a wheel in dist/ that brings its machine code, so that nothing is compiled where it is installed
 # make lint    ruff, mypy, import contracts
 # make browser get Chromium, in which pages are tested (as root on Debian; `make test` does it too)
 # make docs    write the tables of docs/ anew, from the code
@@ -17,7 +18,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -e -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help demo test unit cover long bench gate soak kernels lint docs clean servers browser test-groups test-compiled test-interpreted test-bounds
+.PHONY: help demo test unit cover long bench gate soak kernels wheel lint docs clean servers browser test-groups test-compiled test-interpreted test-bounds
 
 VENV := .venv
 BIN := $(VENV)/bin
@@ -122,8 +123,8 @@ cover: $(VENV)/.test-packages
 test-bounds: $(VENV)/.test-packages
 	$(call timed,unit tests with bounds checks,NUMBA_BOUNDSCHECK=1 $(BOUNDS_TESTS))
 
-# The newest tag, else the commit that gave this version its number.
-RELEASE = $(shell git describe --tags --abbrev=0 2>/dev/null || git log -1 --format=%h -G'^version = ' -- pyproject.toml)
+# The last release (docs/formats.md).
+RELEASE := 30c7af4
 # Started in the files of either, so that Python finds kvbench there.
 STORE := command=$(abspath $(BIN))/python -m kvbench serve --listen {address} --data-dir {data}
 FAIL := throughput:10% server-cpu:10%
@@ -137,6 +138,11 @@ soak: $(VENV)/.run-packages
 
 kernels: $(VENV)/.run-packages
 	@$(BIN)/python -m kvbench.compiling --fresh
+
+wheel: $(VENV)/.run-packages
+	@rm -f dist/kvbench-*.whl
+	@$(BIN)/python -m kvbench.wheel dist
+	@ls -sh dist/kvbench-*.whl
 
 bench: $(VENV)/.test-packages
 	$(BIN)/python -m pytest -q tests/bench --benchmark-enable --benchmark-only

@@ -1,3 +1,3 @@
 """kvbench: how fast and how big coordination stores are."""
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"

@@ -19,7 +19,7 @@ from pathlib import Path
 import numpy as np
 
 from kvbench import jit
-from kvbench.jit import ahead
+from kvbench.jit import ahead, cache
 
 PROCESSES = len(os.sched_getaffinity(0))
 """One on each core. Each takes up to 1 GB."""
@@ -32,6 +32,8 @@ class Compilation:
     group: str
     wall_s: float
     cpu_s: float
+    files: Sequence[str] = ()
+    """Its machine code, by the names in the cache."""
 
 
 def compile_ahead(group: ahead.Group) -> None:
@@ -85,10 +87,12 @@ def compile_sim() -> None:
 
 def compile_sched() -> None:
     """The schedulers that place pods in memory."""
+    from kvbench.kubernetes import conformance
     from kvbench.sched import offline, scheduler
 
     compile_ahead(scheduler.KERNELS)
     compile_ahead(offline.KERNELS)
+    compile_ahead(conformance.KERNELS)
 
 
 def compile_control() -> None:
@@ -113,6 +117,7 @@ GROUPS: dict[str, Callable[[], None]] = {
     "sim": compile_sim,
     "null-zookeeper": lambda: compile_null("zookeeper"),
     "sched": compile_sched,
+    "snapshots": lambda: compile_ahead(ahead.SNAPSHOT_READER),
     "grpcio": compile_grpcio,
     "check": compile_check,
     "bare": compile_bare,
@@ -125,7 +130,8 @@ def compile_group(group: str) -> Compilation:
     """Compile a group, or load it, in this process."""
     wall, cpu = time.monotonic(), time.process_time()
     GROUPS[group]()
-    return Compilation(group, time.monotonic() - wall, time.process_time() - cpu)
+    files = sorted(name for name in cache.USED if name.endswith(cache.SUFFIX))
+    return Compilation(group, time.monotonic() - wall, time.process_time() - cpu, files)
 
 
 def in_process(group: str, environment: dict[str, str]) -> Compilation:

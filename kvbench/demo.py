@@ -7,7 +7,6 @@ from datetime import datetime
 from pathlib import Path
 
 from kvbench.cli import main as kvbench
-from kvbench.jit import JIT_ENABLED, cache
 from kvbench.jit.ahead import LOAD_ENGINE, STORE, Compiler
 from kvbench.store_kinds import EXTERNAL_STORES
 from kvbench.targets.found import FoundServer
@@ -35,7 +34,7 @@ def main() -> int:
     """
     with ExitStack() as compiling:
         for group in (LOAD_ENGINE, STORE):
-            if JIT_ENABLED and cache.read(group.file) is None:
+            if group.is_missing:
                 compiling.enter_context(Compiler(group))
         code, found = _servers()
         return code or compare(found)

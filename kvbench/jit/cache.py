@@ -33,6 +33,8 @@ DIGEST_BYTES = 32
 SUFFIX = ".kernel"
 SHIPPED = sources.PACKAGE_ROOT / "_kernels"
 """The machine code that came with a wheel."""
+USED: set[str] = set()
+"""The files that this process has read or written: what a wheel has to bring to do the same."""
 
 _uncached: dict[Callable[..., Any], int] = {}
 """Kernels from outside the package (of tests), numbered. They are compiled in each process."""
@@ -59,6 +61,11 @@ def symbol_of(function: Callable[..., Any], type_names: Iterable[str]) -> str:
     return f"{function.__name__}-{_uncached.setdefault(function, len(_uncached))}-{digest(type_names)}"
 
 
+def with_checksum(data: bytes) -> bytes:
+    """The content of the file that holds ``data``."""
+    return hashlib.sha256(data).digest() + data
+
+
 def read(name: str) -> bytes | None:
     """What was kept under ``name``; None: nothing, or it is damaged."""
     for folder in (SHIPPED, *folders()):
@@ -69,9 +76,10 @@ def read(name: str) -> bytes | None:
             data = path.read_bytes()
         except OSError:
             continue
-        if hashlib.sha256(data[DIGEST_BYTES:]).digest() == data[:DIGEST_BYTES]:
+        if with_checksum(data[DIGEST_BYTES:]) == data:
             with suppress(OSError):
                 os.utime(path)  # for ``clear_away``
+            USED.add(name)
             return data[DIGEST_BYTES:]
     return None
 
@@ -84,7 +92,7 @@ def keep(name: str, data: bytes) -> bool:
             make_private(folder)
             with tempfile.NamedTemporaryFile(dir=folder, prefix=".new-", delete=False) as file:
                 try:
-                    file.write(hashlib.sha256(data).digest() + data)
+                    file.write(with_checksum(data))
                     file.flush()
                     os.chmod(file.name, 0o644)
                     os.replace(file.name, folder / name)
@@ -97,6 +105,7 @@ def keep(name: str, data: bytes) -> bool:
         if reasons:
             say_once(f"cannot keep compiled code in {reasons[0]}; until the system clears it away it is in {folder}")
         clear_away_once(folder)
+        USED.add(name)
         return True
     say_uncached(reasons)
     return False
