@@ -61,6 +61,13 @@ def kvbench() -> None:
                    "  [default: drawn anew]")  # fmt: skip
 @click.option("--keep-data", is_flag=True, help="Keep the servers' data (on an existing cluster: the keys written).")
 @click.option("--yes", is_flag=True, help="Do not ask before loading an existing cluster.")
+@click.option("--data", type=click.Path(path_type=Path), default=None, metavar="SNAPSHOT",
+              help="Start each cluster from a copy of this etcd snapshot, to rehearse on your own data.")  # fmt: skip
+@click.option("--live/--no-live", default=None,
+              help="Show the run on a page on loopback, with buttons that inject faults."
+                   "  [default: off, unless the workload has live = true]")  # fmt: skip
+@click.option("--live-port", type=click.IntRange(0, 65535), default=0, metavar="PORT",
+              help="Port of the live page; implies --live.  [default: any free port]")  # fmt: skip
 def run(**options: object) -> int:
     """Run WORKLOAD (a name from `kvbench list`, or a file) against one or more targets."""
     from kvbench.cli.running import run_command

@@ -147,6 +147,9 @@ def _action(table: Table) -> Action:
             users = [f'"{other.name}"' for other in ACTIONS.values() if name in other.options()]
             verb = "uses" if len(users) == 1 else "use"
             table.fail(name, f'means nothing with "{action.name}"; {" and ".join(users)} {verb} it')
+    if isinstance(version := table.values.get("to"), float):
+        # TOML and --set read a version such as 3.6 as a number.
+        table = replace(table, values={**table.values, "to": str(version)})
     own = replace(table, keys={name: _key(option) for name, option in options.items()})
     read: dict[type, Callable[[str], object]] = {bool: own.flag, int: own.integer, float: own.number, str: own.text}
     return action(**{name: read[type(option.default)](name) for name, option in options.items()})

@@ -16,6 +16,7 @@ from kvbench.live.replica import DRAINING, EXITED, READY, STARTING, Replica
 from kvbench.live.state import Button, Node, Service
 from kvbench.load.engine import FastEngine
 from kvbench.load.plan import Keys, Operation, Phase, Plan, Rules
+from kvbench.load.unanswered import count_unanswered
 from kvbench.ops.kinds import Kind
 from kvbench.ops.results import RESPONSE
 from kvbench.stats import histograms, percentiles
@@ -124,7 +125,7 @@ class Application:
         rows = np.concatenate([engine.seen() for engine in engines])
         self.answered += int(rows["count"][rows["code"] == 0].sum())
         self.failed += int(rows["count"][rows["code"] != 0].sum())
-        overdue = sum(engine.count_unanswered(deadline_s, deadline_s + WINDOW_S) for engine in engines)
+        overdue = sum(count_unanswered(engine, deadline_s, deadline_s + WINDOW_S) for engine in engines)
         self.health.update(now_s, count_outcomes(rows, deadline_s), overdue)
 
     def _follow_watch(self) -> None:

@@ -12,6 +12,7 @@ from kvbench.live.probes import Canary, RoleProbe
 from kvbench.live.state import Node, Service
 from kvbench.load.engine import FastEngine
 from kvbench.load.plan import Plan
+from kvbench.load.unanswered import count_unanswered
 from kvbench.run.request import PhaseView
 from kvbench.stats.outages import Seen
 from kvbench.targets.kubernetes import LocalKubernetes
@@ -44,7 +45,7 @@ class StoreView:
         counts = count_outcomes(np.concatenate(self._seen), health.deadline_s) if self._seen else Counts()
         self._seen.clear()
         if isinstance(engine, FastEngine):
-            overdue = engine.count_unanswered(health.deadline_s, health.deadline_s + WINDOW_S)
+            overdue = count_unanswered(engine, health.deadline_s, health.deadline_s + WINDOW_S)
         else:
             # The other engines do not tell the age of a request, so only a standstill shows.
             if any(counts) or view.rate_ops_s or not view.in_flight:
