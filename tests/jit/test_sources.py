@@ -7,6 +7,7 @@ import pytest
 
 from kvbench.jit.ahead import CONTROL, LOAD_ENGINE, SNAPSHOT_READER, STORE, Group
 from kvbench.jit.sources import PACKAGE_ROOT, path_of, source
+from tests.jit.inventory import functions, is_compiled
 
 
 def imported(path):
@@ -25,6 +26,13 @@ def test_every_import_that_python_sees_is_found():
         module = ".".join(path.relative_to(PACKAGE_ROOT.parent).with_suffix("").parts)
         own = {name for name in imported(path) if name.startswith("kvbench.") and not name.startswith("kvbench.jit")}
         assert set(filter(path_of, own)) <= source(module).imports, f"{module}: write 'from kvbench... import ...'"
+
+
+@pytest.mark.interpreted
+def test_no_parameter_of_a_kernel_escapes_the_type_checker():
+    parameters = [(module, f.name, each) for module, f in functions() if is_compiled(f) for each in f.args.args]
+    untyped = [(module, name) for module, name, each in parameters if ast.unparse(each.annotation) == "Any"]
+    assert [each for each in untyped if not each[0].startswith("kvbench.rt.compiled")] == []  # intrinsics take types
 
 
 def test_the_compiled_form_of_a_module_counts_as_its_source():
