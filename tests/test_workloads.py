@@ -11,8 +11,8 @@ NAMES = (
     "cas-contention", "get", "kills", "leader-killed", "leader-stopped", "lease-churn", "load-ramp", "member-paused",
     "mixed", "paced", "put", "put-2m", "put-2m-256b-keys", "smoke", "watch-fanout", "ycsb-a", "ycsb-b",
     "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f",
-    "partition", "leader-cut-off", "disk-slow", "disk-full", "flood",
     "rolling-upgrade", "delete-all-restore", "oscon-demo",
+    "partition", "leader-cut-off", "disk-slow", "disk-full", "flood", "log-corrupted",
 )  # fmt: skip
 
 

@@ -15,7 +15,8 @@ SHOWN_OF_PODS = ("throughput", "decision", "p50", "p99", "pod-cpu", "memory", "r
 """Where all workloads place pods."""
 BETWEEN = ("variants", "targets", "workloads")
 LOAD_CURVE = "load-curve"
-PICTURES = ("figures", "over-time", LOAD_CURVE)
+FAILURES = "failures"
+PICTURES = ("figures", "over-time", LOAD_CURVE, FAILURES)
 
 STUDY: KeyTable = {
     "question": Key(TEXT, "What the study is to find out.", None, default_said="required"),
@@ -37,7 +38,8 @@ STUDY: KeyTable = {
     "figures": Key(TEXTS, f"Figures of the table and the picture: {', '.join(f'`{name}`' for name in FIGURES)}.", None,
                    default_said=", ".join(f"`{name}`" for name in SHOWN) + "; of pods "
                    + ", ".join(f"`{name}`" for name in SHOWN_OF_PODS)),
-    "picture": Key(TEXT, "`figures`: each figure by what is compared; `over-time`: throughput and response time over"
+    "picture": Key(TEXT, "`figures`: each figure by what is compared; `failures`: one table of what each workload's"
+                   " fault cost each target; `over-time`: throughput and response time over"
                    " time, memory by keys; `load-curve`: response time by throughput, a point per phase, and the answer"
                    " is the load that each side carries.", "figures",
                    choices=PICTURES),

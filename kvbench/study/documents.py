@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from kvbench.artifact.errors import cannot_write
+from kvbench.config.study_keys import FAILURES
 from kvbench.export.table import cell
 from kvbench.gate.reports import markdown_text
-from kvbench.study import noise, why
+from kvbench.study import failure_matrix, noise, why
 from kvbench.study.answer import answer, how_sure, knees, ratio_shown, shown
 from kvbench.study.findings import Findings, Group
 
@@ -24,6 +25,8 @@ def tables(findings: Findings) -> list[Table]:
     """A table per group: a line for each figure, a column for each side."""
     if findings.plan.study.against_itself:
         return noise.tables(findings.noise)
+    if findings.plan.study.picture == FAILURES:
+        return [failure_matrix.table(findings)]
     return [_table(findings, group) for group in findings.groups]
 
 
@@ -40,12 +43,16 @@ def _table(findings: Findings, group: Group) -> Table:
 
 def sentence(findings: Findings) -> str:
     """The answer."""
+    if findings.plan.study.picture == FAILURES:
+        return failure_matrix.answer(findings)
     return noise.answer(findings.noise) if findings.plan.study.against_itself else answer(findings)
 
 
 def notes(findings: Findings) -> list[str]:
     """What belongs to the tables: how sure they are, and the knees of load curves that are not the answer."""
     study = findings.plan.study
+    if study.picture == FAILURES:
+        return [f"{failure_matrix.how_sure(findings)}."]
     sure = noise.how_sure(findings.noise) if study.against_itself else how_sure(findings)
     once = [f"{cell.target} was run once." for cell in findings.plan.cells if cell.blocks < findings.plan.replicates]
     beside = [] if knees(findings) else findings.knees

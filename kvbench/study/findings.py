@@ -1,7 +1,7 @@
 """What a study's runs say: figures of each side and their ratios to the first one, all by ``kvbench.compare``."""
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 
 from kvbench.artifact.errors import ArtifactError
 from kvbench.compare import ratio_text
@@ -59,6 +59,8 @@ class Findings:
     """These, and what the runs themselves warn of."""
     noise: tuple[Noise, ...] = ()
     """Of a study of pairs whose sides were the same."""
+    verdicts: Mapping[Cell, list[str]] = field(default_factory=dict)
+    """Of each run's consistency check, "" if it had none. A run that lost data does not count, but is listed here."""
 
     def readings(self, group: Group, metric: Metric) -> Iterator[Reading]:
         """A figure of each side of a group."""
@@ -112,6 +114,7 @@ def find(folder: StudyFolder) -> Findings:
         gaps=gaps,
         warnings=(*gaps, *warning_lines(everything)),
         noise=() if main else tuple(_noise(plan, stored, phase, operation)),
+        verdicts={cell: list(_verdicts(folder, cell)) for cell in plan.cells},
     )
 
 
@@ -120,6 +123,14 @@ def _read(folder: StudyFolder, cell: Cell) -> list[StoredRun]:
     blocks = range(1, cell.blocks + 1)
     names = [name for block in blocks if folder.is_made(cell, block) for name in folder.plan.folders(cell, block)]
     return [stored_run(folder.path / name) for name in names]
+
+
+def _verdicts(folder: StudyFolder, cell: Cell) -> Iterator[str]:
+    for block in range(1, cell.blocks + 1):
+        for name in folder.plan.folders(cell, block):
+            if (folder.path / name).is_dir():
+                checks = (entry["check"] for entry in stored_run(folder.path / name).phases if entry.get("check"))
+                yield next((str(check["verdict"]) for check in checks), "")
 
 
 def _groups(plan: StudyPlan, sides: dict[Cell, Side], compare: str) -> Iterator[Group]:

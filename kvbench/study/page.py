@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from pathlib import Path
 
+from kvbench.config.study_keys import FAILURES
 from kvbench.report.blocks import Block, Cell, Column, Facts, Page, Paragraph, Picture, Points, Section, Table
 from kvbench.report.figure import Entry
 from kvbench.report.forest import Forest, Group, Row
@@ -50,7 +51,7 @@ def _figures(findings: Findings, knees: list[str]) -> Section:
 def _forest(findings: Findings) -> Forest | None:
     """None where the main figure has no ratios."""
     main = findings.plan.study.main
-    if main is None:
+    if main is None or findings.plan.study.picture == FAILURES:
         return None
     plan = findings.plan
     groups = [

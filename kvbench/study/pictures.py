@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 import numpy as np
 from matplotlib import pyplot as plt
 from matplotlib.axes import Axes
+from matplotlib.colors import LogNorm
 from matplotlib.figure import Figure as Drawing
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, MaxNLocator
@@ -18,11 +19,12 @@ from kvbench.compare import metrics, numbers
 from kvbench.compare.comparison import Side
 from kvbench.compare.metrics import Metric
 from kvbench.compare.pairs import Floats
-from kvbench.config.study_keys import LOAD_CURVE
+from kvbench.config.study_keys import FAILURES, LOAD_CURVE
 from kvbench.report import style
 from kvbench.report.views import COLOURS
 from kvbench.stats.verdict import POD
 from kvbench.store_kinds import store_kind
+from kvbench.study import failure_matrix
 from kvbench.study.findings import Findings
 from kvbench.study.plan import QUICK
 
@@ -40,12 +42,14 @@ TIMES = {"ms": 1e6, "µs": 1e3}
 LETTERS_ACROSS = 80
 """Letters of names below panels that have room in the whole width."""
 GROUPS_APART = 0.16
+OUTAGE_SCALE_S = (0.03, 30.0)
+"""From the lightest cell of the failure matrix to the darkest."""
 
 
 def draw(findings: Findings) -> bytes:
     """The study's picture as PNG."""
     kinds: dict[str, Callable[[Findings], Drawing]] = {
-        "figures": figures, "over-time": over_time, LOAD_CURVE: load_curve,
+        "figures": figures, "over-time": over_time, LOAD_CURVE: load_curve, FAILURES: failures,
     }  # fmt: skip
     with style.styled():
         drawing = (noise if findings.noise else kinds[findings.plan.study.picture])(findings)
@@ -93,6 +97,33 @@ def unit_of(metric: Metric, values: Sequence[float], operation: str = "") -> tup
         return 0.01, "%"
     named = metric.titled(operation).partition(" (")[2].rstrip(")")
     return TIMES.get(named, 1.0), named or "number"
+
+
+def failures(findings: Findings) -> Drawing:
+    """The failure matrix as a heat map of the time without service."""
+    rows = failure_matrix.matrix(findings)
+    stores = failure_matrix.stores_of(rows)
+    drawing, (panel,) = _panels(1, 0.62 * len(rows) + 0.4)
+    scale = LogNorm(*OUTAGE_SCALE_S, clip=True)
+    outages = np.full((len(rows), len(stores)), np.nan)
+    for y, row in enumerate(rows.values()):
+        for store, entry in row.items():
+            x = stores.index(store)
+            outages[y, x] = entry.outage_s or np.nan
+            is_dark = entry.is_violated or (entry.outage_s and scale(entry.outage_s) > 0.65)
+            for line, offset, weight in zip(entry.lines, (0.34, 0.7), ("bold", "normal"), strict=True):
+                panel.text(x + 0.5, y + offset, line, ha="center", va="center", fontsize=min(10, 30 / len(stores)),
+                           weight=weight, color="white" if is_dark else "black",
+                           backgroundcolor="black" if entry.is_violated else "none")  # fmt: skip
+    cells = panel.pcolormesh(outages, norm=scale, cmap="OrRd", edgecolors="white", linewidth=2)
+    drawing.colorbar(cells, label="time without service (s)", format="%g", aspect=35, pad=0.015)
+    panel.set_xticks(np.arange(len(stores)) + 0.5, stores, weight="bold", parse_math=False)
+    panel.set_yticks(np.arange(len(rows)) + 0.5, list(rows), parse_math=False)
+    panel.tick_params(length=0, labeltop=True, labelbottom=False)
+    panel.invert_yaxis()
+    panel.grid(visible=False)
+    panel.set_frame_on(False)
+    return drawing
 
 
 def figures(findings: Findings) -> Drawing:

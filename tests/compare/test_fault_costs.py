@@ -88,3 +88,14 @@ def test_a_fault_whose_time_another_one_ended_says_so() -> None:
     first, second = sentences(run)
     assert first.endswith("5 requests failed (until the next fault, which began before this one was undone)")
     assert second.endswith("7 requests failed")
+
+
+def test_stranded_clients_late_answers_outcome_and_overhead_are_reported() -> None:
+    run = met("etcd", 1, cost(1.4, 0, goodput_share=0.6, clients_of_lost={"unavailable_s": 9.0, "failed": 0}))
+    run["faults"][0] |= {"outcome": "m2 was restarted", "helper_cores": {"relay": 0.04}}
+    assert sentences(run) == [
+        "etcd (1.2.3), leader killed: 1.40 s without writes (9.00 s for its own clients), no request failed but only"
+        " 60 % were answered in time; m2 was restarted"
+    ]
+    overhead = fault_costs.rules(of_summary({"runs": [run]}))[-1]
+    assert overhead == "overhead: kvbench's relay used 4.0 % of a core for etcd (1.2.3)"
