@@ -10,6 +10,7 @@ one key (0 and count 0: no such key), else the header's. A stream that the serve
 ends as UNAVAILABLE. A watch that ends later ends with its slot and a code that is not OK.
 """
 
+from kvbench.client import etcd_tokens
 from kvbench.client.etcd_receive import (
     abandon,
     fail_keep_alives,
@@ -117,13 +118,15 @@ def submit(
         _pump(client, net, connection)
         if link["large_place"] >= 0:
             return 0
+    if etcd_tokens.is_refused(shared["token"]):
+        return 0
     method = method_of(kind, step)
     if method < 0:
         return _answer_at_once(link, record, slot) if kind == MAKE_PARENT else -UNIMPLEMENTED
     size = message_bytes(operations, count, method)
     body = size + grpc.PREFIX_BYTES
     h2 = link["http2"]
-    needed = FRAMES_BYTES + size + RESERVE_BYTES
+    needed = FRAMES_BYTES + etcd_tokens.room_needed(shared["token"]) + size + RESERVE_BYTES
     if body > FRAME_BYTES_MAX or body > h2["peer_initial_window"] or needed > net.tx_bytes:
         return _submit_large(client, net, connection, slot, operations, count, payload, method, size)
     if h2["send_window"] < body or table.room(net, connection) < needed:
@@ -180,7 +183,7 @@ def _submit_large(
     """
     link, shared, arena = client.links[connection], client.shared[0], client.arena
     record = net.connections[connection]
-    if table.room(net, connection) < FRAMES_BYTES + RESERVE_BYTES:
+    if table.room(net, connection) < FRAMES_BYTES + etcd_tokens.room_needed(shared["token"]) + RESERVE_BYTES:
         return 0
     buffer = grpc_pool.take(shared["pool"], arena, size + grpc.PREFIX_BYTES)
     if buffer < 0:
@@ -298,7 +301,7 @@ def _report_waiting(
     if link["sweep"] != 0:
         count = sweep(link, shared, arena, outcomes, count)
     if link["keep_alive_code"] != 0:
-        count = fail_keep_alives(link, outcomes, count, int(link["keep_alive_code"]))
+        count = fail_keep_alives(link, outcomes, count, int(link["keep_alive_code"]), shared["token"]["generation"])
     if link["held_place"] >= 0:
         count = _resume(link, shared, arena, rx, tx, outcomes, count)
     if link["prompt"] == 0 and link["sweep"] == 0 and link["keep_alive_code"] == 0 and link["held_place"] < 0:
@@ -419,7 +422,7 @@ def lost(client: EtcdClient, net: Net, connection: int, outcomes: Table[Outcome]
     record = net.connections[connection]
     h2 = link["http2"]
     record["more"] = 0
-    count = fail_keep_alives(link, outcomes, count, CONNECTION_LOST)
+    count = fail_keep_alives(link, outcomes, count, CONNECTION_LOST, 0)
     h2["goaway_last"] = 0
     count = sweep_as(link, shared, arena, outcomes, count, CONNECTION_LOST)
     while link["prompt"] > 0 and count < len(outcomes):

@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from kvbench.client import etcd_tokens
 from kvbench.client.etcd_records import DROPPED, Call, Link, Shared
 from kvbench.client.etcd_submit import (
     drop_large,
@@ -34,6 +35,9 @@ OK, CANCELLED, OUT_OF_RANGE, UNAVAILABLE = 0, 1, 11, 14
 COMPARE_FAILED, PROTOCOL_ERROR = int(ErrorCode.COMPARE_FAILED), int(ErrorCode.PROTOCOL_ERROR)
 TOO_MANY_REQUESTS = int(ErrorCode.TOO_MANY_REQUESTS)
 OVERLOAD = np.frombuffer(OVERLOAD_TEXT.encode(), np.uint8)
+UNAUTHENTICATED = int(ErrorCode.UNAUTHENTICATED)
+OLD_TOKEN = np.frombuffer(b"etcdserver: revision of auth store is old", np.uint8)
+"""etcd's answer to a token from before the last change of users or roles."""
 MOD_REVISION, VALUE = 3 << 3 | VARINT, 5 << 3 | BYTES
 """Tags of a KeyValue."""
 KEY_VALUE = 2 << 3 | BYTES
@@ -66,6 +70,9 @@ def finish(
     """
     call = link["calls"][place]
     abandon(link, shared, arena, place)
+    if code == UNAUTHENTICATED and call["token"] != 0:
+        etcd_tokens.refuse(shared["token"], call["token"])
+        call["count"] = NOT_TAKEN
     kind = int(call["kind"])
     if kind == LEASE_KEEP_ALIVE:
         link["keep_alive_place"] = -1
@@ -85,14 +92,18 @@ def finish(
 
 
 @kernel
-def fail_keep_alives(link: Link, outcomes: Table[Outcome], count: int, code: int) -> int:
-    """Report ``code`` for keep-alives in flight while there is space. Returns the new count."""
+def fail_keep_alives(link: Link, outcomes: Table[Outcome], count: int, code: int, token: int) -> int:
+    """Report ``code`` for keep-alives in flight while there is space. Returns the new count.
+
+    ``token`` is the token's generation: if there is one and it was refused, they may be sent again.
+    """
+    found = NOT_TAKEN if code == UNAUTHENTICATED and token != 0 else 0
     mask = link["http2"]["ring"] - 1
     while link["keep_alives_answered"] < link["keep_alives_sent"] and count < len(outcomes):
         slot = int(link["keep_alives"][link["keep_alives_answered"] & mask])
         link["keep_alives_answered"] += 1
         if slot != DROPPED:
-            count = append(outcomes, count, slot, LEASE_KEEP_ALIVE, code, 0, 0, 0)
+            count = append(outcomes, count, slot, LEASE_KEEP_ALIVE, code, 0, found, 0)
     if link["keep_alives_answered"] == link["keep_alives_sent"]:
         link["keep_alive_code"] = 0
     return count
@@ -265,6 +276,9 @@ def read_watch(
         return count
     if fields[4] != 0:
         call["code"] = OUT_OF_RANGE if fields[5] != 0 else CANCELLED
+        if fields[3] != 0:
+            # Created and cancelled at once is how etcd refuses a watch's token.
+            etcd_tokens.refuse(shared["token"], call["token"])
         return count
     if fields[3] != 0 and call["answered"] == 0:
         call["answered"] = 1
@@ -344,6 +358,8 @@ def keep_refusal(shared: Shared, status: int) -> int:
     size = grpc.copy_message(listed, int(shared["http2"]["event"]["fields"]), shared["error_text"])
     if size == len(OVERLOAD) and equal(shared["error_text"], 0, OVERLOAD, 0, size):
         status = TOO_MANY_REQUESTS
+    elif size == len(OLD_TOKEN) and equal(shared["error_text"], 0, OLD_TOKEN, 0, size):
+        status = UNAUTHENTICATED
     shared["error_status"] = status
     shared["error_bytes"] = size
     return status

@@ -1,5 +1,6 @@
 """Operations to requests: which method, how long, the bytes, and bodies too large for one frame."""
 
+from kvbench.client import etcd_tokens
 from kvbench.client.etcd_records import RESERVE_BYTES, Link, Shared
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Table
@@ -209,6 +210,8 @@ def start_call(
     block = at + FRAME_HEADER_BYTES
     table_size = int(h2["peer_table_size"])
     end = etcd_methods.write_request_headers(link["table"], shared["common"], method, table_size, tx, block)
+    call["token"] = shared["token"]["generation"]
+    end = etcd_tokens.write(shared["token"], call["token"], tx, end)
     http2_frames.write_frame_header(tx, at, end - block, HEADERS, FLAG_END_HEADERS, int(h2["streams"][place]["id"]))
     return place, end
 

@@ -6,8 +6,9 @@ Plain data and two functions; no kernel reads it. ``tests/client/test_operations
 from dataclasses import dataclass
 
 from kvbench.ops.kinds import KIND_NAMES, Kind
+from kvbench.store_kinds import STORE_KINDS
 
-PROTOCOLS: dict[str, str] = {"etcd": "etcd", "raft": "etcd", "zookeeper": "zookeeper"}
+PROTOCOLS: dict[str, str] = {kind.name: kind.protocol for kind in STORE_KINDS.values()}
 """Which protocol each kind of target speaks."""
 COLUMNS: dict[str, str] = {"etcd": "etcd, raft", "zookeeper": "ZooKeeper"}
 """The table's columns: protocol and heading."""

@@ -22,23 +22,14 @@ from kvbench.client.zookeeper_records import (
     ZooKeeperCode,
     new_client,
 )
-from kvbench.client.zookeeper_session import (
-    LEASE_GRANT,
-    LEASE_KEEP_ALIVE,
-    LEASE_REVOKE,
-    greet,
-    leave,
-    open_ordinary,
-    ping,
-    receive_greeting,
-    submit_lease,
-)
-from kvbench.client.zookeeper_submit import TXN, submit_multi, submit_operation
-from kvbench.client.zookeeper_watch import WATCH, ask_due, hand_out, settle, submit_watch, watches_lost
+from kvbench.client.zookeeper_session import greet, leave, open_ordinary, ping, receive_greeting, submit_lease
+from kvbench.client.zookeeper_submit import submit_multi, submit_operation
+from kvbench.client.zookeeper_watch import ask_due, hand_out, settle, submit_watch, watches_lost
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Table
 from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
+from kvbench.ops.kinds import LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, TXN, WATCH
 from kvbench.ops.request_records import Operation, Outcome
 from kvbench.wire import jute, zookeeper_replies
 

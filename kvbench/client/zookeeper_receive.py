@@ -20,13 +20,14 @@ from kvbench.client.zookeeper_records import (
     InFlight,
     ZooKeeperClient,
 )
-from kvbench.client.zookeeper_session import attach, forget_session, lease_created
-from kvbench.client.zookeeper_submit import CAS, INSERT, MAKE_PARENT, READ_MODIFY_WRITE, TXN, TXN_MEMBER_BITS, set_known
+from kvbench.client.zookeeper_session import forget_session, lease_created, receive_login
+from kvbench.client.zookeeper_submit import TXN_MEMBER_BITS, set_known
 from kvbench.client.zookeeper_watch import notified, watch_answered
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Numbers, Table
 from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
+from kvbench.ops.kinds import CAS, INSERT, MAKE_PARENT, READ_MODIFY_WRITE, TXN
 from kvbench.ops.request_records import Outcome
 from kvbench.rt.buffer import load_le64
 from kvbench.wire import jute, zookeeper_replies
@@ -224,7 +225,7 @@ def answer(
         size = notified(client, net, connection, at, end)
         return size if size < 0 else count
     if xid == jute.XID_AUTH:
-        return attach(client, net, connection, int(reply["error"]), outcomes, count)
+        return receive_login(client, net, connection, at, end, outcomes, count)
     if reply["zxid"] > state["last_zxid"]:
         state["last_zxid"] = reply["zxid"]
     ring, base, mask = client.ring, connection * client.ring_size, client.ring_size - 1

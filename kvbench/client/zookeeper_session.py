@@ -1,4 +1,4 @@
-"""Sessions on a connection to ZooKeeper: handshake, digest auth, pings; and the operations on leases.
+"""Sessions on a connection to ZooKeeper: handshake, login, pings; and the operations on leases.
 
 A connection has one session. As a rule it is opened as soon as TCP is up, and taken up again by id and password when
 the connection was lost. With ``lease_sessions`` it is what a lease is: opened by LEASE_GRANT with the lease's time to
@@ -19,6 +19,7 @@ from kvbench.client.zookeeper_records import (
     LEASE_CREATE,
     LEASE_SUFFIX_BYTES,
     PING,
+    SASL_BYTES_MAX,
     SESSION_EXPIRED,
     Session,
     ZooKeeperClient,
@@ -27,14 +28,12 @@ from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Table
 from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
-from kvbench.ops.kinds import Kind
+from kvbench.ops.kinds import LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE
 from kvbench.ops.request_records import Operation, Outcome
+from kvbench.rt import foreign
 from kvbench.rt.buffer import copy, fill
 from kvbench.wire import jute, zookeeper_replies, zookeeper_requests
 
-LEASE_GRANT = int(Kind.LEASE_GRANT)
-LEASE_KEEP_ALIVE = int(Kind.LEASE_KEEP_ALIVE)
-LEASE_REVOKE = int(Kind.LEASE_REVOKE)
 _LEASE_EXPIRED = int(ErrorCode.LEASE_EXPIRED)
 _FAILED_PRECONDITION = int(ErrorCode.FAILED_PRECONDITION)
 _REQUEST_TOO_LARGE = int(ErrorCode.REQUEST_TOO_LARGE)
@@ -89,22 +88,44 @@ def receive_greeting(
     copy(client.texts, connection * jute.PASSWORD_BYTES, net.rx, int(answer["data_at"]), size)
     secret = client.credentials_bytes
     if secret == 0:
-        return attach(client, net, connection, 0, outcomes, count)
+        return attach(client, net, connection, outcomes, count)
     at = write_position(net, state, client.ring_size, connection, zookeeper_requests.AUTH_BYTES + secret, 0)
     if at < 0:
         return AUTH_REFUSED
-    end = zookeeper_requests.write_digest_auth(net.tx, at, client.texts, client.credentials_at, secret)
+    if client.sasl[0] != 0:
+        end = zookeeper_requests.write_sasl(net.tx, at, 0)
+    else:
+        end = zookeeper_requests.write_digest_auth(net.tx, at, client.texts, client.credentials_at, secret)
     written(net, connection, end)
     state["phase"] = AUTHENTICATING
     return count
 
 
 @kernel
-def attach(client: ZooKeeperClient, net: Net, connection: int, error: int, outcomes: Table[Outcome], count: int) -> int:
-    """The session is usable, unless the credentials were refused. Returns the new number of outcomes or a code."""
-    state = client.sessions[connection]
-    if error != 0:
+def receive_login(
+    client: ZooKeeperClient, net: Net, connection: int, at: int, end: int, outcomes: Table[Outcome], count: int
+) -> int:
+    """The answer to a step of the login, with its body at ``rx[at:end]``. Returns as ``receive_greeting`` does."""
+    if client.reply[0]["error"] != 0:
         return AUTH_REFUSED
+    if client.sasl[0] == 0:
+        return attach(client, net, connection, outcomes, count)
+    header = zookeeper_requests.SASL_BYTES
+    to = write_position(net, client.sessions[connection], client.ring_size, connection, header + SASL_BYTES_MAX, 0)
+    size = jute.read_length(net.rx, at, end)
+    if to < 0 or size <= 0:
+        return AUTH_REFUSED
+    size = foreign.call(client.sasl[0], connection, at + 4, size, to + header)
+    if size <= 0:
+        return attach(client, net, connection, outcomes, count) if size == 0 else AUTH_REFUSED
+    written(net, connection, zookeeper_requests.write_sasl(net.tx, to, size))
+    return count
+
+
+@kernel
+def attach(client: ZooKeeperClient, net: Net, connection: int, outcomes: Table[Outcome], count: int) -> int:
+    """The session is usable. Returns the new number of outcomes."""
+    state = client.sessions[connection]
     state["phase"] = ATTACHED
     net.connections[connection]["ready"] = 1
     if state["leased"] == 0:

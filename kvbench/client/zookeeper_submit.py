@@ -10,15 +10,23 @@ from kvbench.client.zookeeper_records import CHILDREN, CREATE, DELETE, MULTI, RE
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Numbers, Table
 from kvbench.net.net_records import Net
+from kvbench.ops import kinds
 from kvbench.ops.errors import ErrorCode
-from kvbench.ops.kinds import Kind
+from kvbench.ops.kinds import (
+    CAS,
+    GET,
+    GET_SERIALIZABLE,
+    INSERT,
+    MAKE_PARENT,
+    PUT,
+    RANGE,
+    READ_MODIFY_WRITE,
+    TXN,
+)
 from kvbench.ops.request_records import Operation
 from kvbench.rt import bitmap
 from kvbench.wire import jute, zookeeper_requests
 
-PUT, GET, GET_SERIALIZABLE, RANGE = int(Kind.PUT), int(Kind.GET), int(Kind.GET_SERIALIZABLE), int(Kind.RANGE)
-REMOVE, CAS, TXN, INSERT = int(Kind.DELETE), int(Kind.CAS), int(Kind.TXN), int(Kind.INSERT)
-READ_MODIFY_WRITE, MAKE_PARENT = int(Kind.READ_MODIFY_WRITE), int(Kind.MAKE_PARENT)
 _REQUEST_TOO_LARGE = int(ErrorCode.REQUEST_TOO_LARGE)
 _UNIMPLEMENTED = int(ErrorCode.UNIMPLEMENTED)
 
@@ -61,7 +69,7 @@ def action_of(known: Numbers, operation: Operation) -> int:
         if step == 0:
             return READ
         return CREATE if operation["expected"] == 0 else SET
-    if kind == REMOVE:
+    if kind == kinds.DELETE:
         return DELETE
     return CHILDREN if kind == RANGE else -1
 

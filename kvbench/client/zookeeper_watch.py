@@ -26,13 +26,12 @@ from kvbench.jit import kernel
 from kvbench.jit.records import Buffer, Table
 from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
-from kvbench.ops.kinds import Kind
+from kvbench.ops.kinds import WATCH
 from kvbench.ops.request_records import Operation, Outcome
 from kvbench.rt.buffer import copy, equal, load_be64, load_le64
 from kvbench.wire import jute, zookeeper_replies, zookeeper_requests
 from kvbench.wire.zookeeper_replies import Reply
 
-WATCH = int(Kind.WATCH)
 _REQUEST_TOO_LARGE = int(ErrorCode.REQUEST_TOO_LARGE)
 _RESOURCE_EXHAUSTED = int(ErrorCode.RESOURCE_EXHAUSTED)
 

@@ -10,6 +10,7 @@ import numpy.typing as npt
 from kvbench.jit import bundle
 from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, dtype_of
 from kvbench.rt import libc
+from kvbench.tls.sessions import OpenSsl
 
 
 class State(IntEnum):
@@ -18,7 +19,7 @@ class State(IntEnum):
     CLOSED = 0
     """No descriptor; ``retry_at_ns`` says when to connect again."""
     CONNECTING = 1
-    """connect() is under way."""
+    """connect() or the TLS handshake is under way."""
     OPEN = 2
     """TCP is up; ``ready`` says whether the protocol's greeting is done too."""
 
@@ -49,9 +50,21 @@ class Connection(TypedDict):
     bytes_sent: Int64
     bytes_received: Int64
     reconnects: Int64
+    session: Int64  # TLS: tls.sessions; 0: plain text
+    held: Int64  # TLS: 1 when input waits inside OpenSSL, where epoll cannot see it
 
 
 CONNECTION = dtype_of(Connection)
+
+
+class Endpoint(TypedDict):
+    """What connections to one address share."""
+
+    context: Int64  # ``address`` of a tls.contexts.ClientContext; 0: plain text
+    server_name: Int64  # its ``server_name``
+    connecting: Int64  # connections in the state CONNECTING
+    reason: Int64  # OpenSSL's, for the last failure since data last arrived; 0: none
+
 
 ADDRESS_BYTES = 28
 """Size of the larger socket address (sockaddr_in6)."""
@@ -105,6 +118,10 @@ class Net(NamedTuple):
     """Delay before the first attempt to reconnect."""
     address_step: int
     """How many addresses further a failed connection tries next; 0: it stays with its member."""
+    endpoints: Table[Endpoint]
+    openssl: Table[OpenSsl]
+    held: Numbers
+    """int64[1]: how many connections are ``held``"""
 
 
 def event_layout(machine: str) -> tuple[int, int]:

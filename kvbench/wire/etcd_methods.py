@@ -147,6 +147,7 @@ TABLE = dtype_of(HeaderTable)
 class CommonHeaders(TypedDict):
     """What the encoders of a thread share."""
 
+    scheme: Int64  # the byte that stands for ``:scheme``
     indexed_bytes: Int64
     literal_bytes: Int64
     indexed: Annotated[Buffer, np.uint8, COMMON_BYTES_MAX]  # the common fields as literals that go into the table
@@ -156,11 +157,12 @@ class CommonHeaders(TypedDict):
 COMMON = dtype_of(CommonHeaders)
 
 
-def set_up(common: np.ndarray, authority: str) -> None:
+def set_up(common: np.ndarray, authority: str, https: bool = False) -> None:
     """Fill COMMON[1] for requests to ``authority`` (host:port). Raises ValueError when that is too long."""
     name = authority.encode()
     if len(name) > AUTHORITY_BYTES_MAX:
         raise ValueError(f"the authority {authority!r} is longer than {AUTHORITY_BYTES_MAX} bytes")
+    common["scheme"] = 0x87 if https else 0x86
     for form, indexed in (("indexed", True), ("literal", False)):
         text = hpack.literal(b":authority", name, indexed, 1)
         text += hpack.literal(b"content-type", b"application/grpc", indexed, 31)
@@ -194,7 +196,7 @@ def write_request_headers(
     inserted = table["inserted"] + STATIC_COUNT + 1
     last = inserted - table["common"]
     buf[at] = 0x83
-    buf[at + 1] = 0x86
+    buf[at + 1] = common["scheme"]
     buf[at + 2] = 128 | inserted - path
     buf[at + 3] = 128 | last + 3
     buf[at + 4] = 128 | last + 2
@@ -215,7 +217,7 @@ def _write_rare_headers(
         table["told"] = size
         at = hpack.write_integer(buf, at, 0x20, 31, size)
     buf[at] = 0x83
-    buf[at + 1] = 0x86
+    buf[at + 1] = common["scheme"]
     at += 2
     size = _PATH_BYTES[method]
     if table["told"] == 0:

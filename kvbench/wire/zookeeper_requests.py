@@ -95,9 +95,11 @@ PING_BYTES = FRAME_HEADER_BYTES + REQUEST_HEADER_BYTES
 MULTI_MEMBER_BYTES = MULTI_HEADER_BYTES + 5 + 4 + OPEN_ACL_BYTES + 4
 """Most bytes of a multi's create or setData without those of key and value."""
 MULTI_FRAME_BYTES = FRAME_HEADER_BYTES + REQUEST_HEADER_BYTES + MULTI_HEADER_BYTES
+SASL_BYTES = 16
 AUTH_BYTES = FRAME_HEADER_BYTES + REQUEST_HEADER_BYTES + 4 + 10 + 4
 CONNECT_BYTES = FRAME_HEADER_BYTES + 24 + 4 + PASSWORD_BYTES + 1
 
+_SASL = 102
 _DIGE, _ST = 0x64696765, 0x73740000
 """The bytes of "digest"."""
 
@@ -281,6 +283,13 @@ def write_digest_auth(out: Buffer, at: int, credentials: Buffer, credentials_at:
     store_be32(out, end + 12, _ST)
     end = write_bytes(out, end + 14, credentials, credentials_at, credentials_bytes)
     return finish_frame(out, at, end)
+
+
+@kernel
+def write_sasl(out: Buffer, at: int, size: int) -> int:
+    """Frame the SASL token of ``size`` bytes that lies at ``at + SASL_BYTES`` already. The server echoes the xid."""
+    store_be32(out, write_header(out, at, XID_AUTH, _SASL), size)
+    return finish_frame(out, at, at + SASL_BYTES + size)
 
 
 @kernel

@@ -77,9 +77,7 @@ def test_every_operation(driver: Driver, witness: Any) -> None:
     assert (kv.value, kv.version) == (b"two", 2)
     assert told(driver.call(*operation(Kind.CAS, b"a/fresh", b"new")))[:2] == (0, revision + 2)
     driver.call(*operation(Kind.READ_MODIFY_WRITE, b"a/key", b"three"))
-    driver.call(
-        *operations((Kind.TXN, b"", b"", b""), (Kind.PUT, b"a/t1", b"x", b""), (Kind.PUT, b"a/t2", b"y", b""))
-    )
+    driver.call(*operations((Kind.TXN, b"", b"", b""), (Kind.PUT, b"a/t1", b"x", b""), (Kind.PUT, b"a/t2", b"y", b"")))
     kvs = witness(methods.RANGE, key=b"a/", range_end=b"a0").kvs
     assert {kv.key: kv.value for kv in kvs} == {
         b"a/fresh": b"new",
@@ -200,3 +198,17 @@ def test_a_server_that_stops(tmp_path: Any) -> None:
             driver.pump_until(lambda: len(driver.outcomes) == 2)
         assert int(driver.outcomes[1]["slot"]) == 3
         assert driver.outcomes[1]["code"] in (ErrorCode.UNAVAILABLE, ErrorCode.CONNECTION_LOST, ErrorCode.CANCELLED)
+
+
+def test_conditional_writes_in_kubernetes_form_read_the_key_when_they_fail(driver: Driver) -> None:
+    def write(kind: Kind, expected: int) -> tuple[int, int]:
+        outcome = driver.call(*operation(kind, b"k8s/key", b"new", step=1, expected=expected, limit=1))
+        return int(outcome["code"]), int(outcome["revision"])
+
+    _, created = write(Kind.CAS, 0)
+    code, updated = write(Kind.CAS, created)
+    assert code == 0
+    driver.call(*operation(Kind.PUT, b"k8s/other", b"moves the store's revision"))
+    assert write(Kind.CAS, created) == write(Kind.DELETE, created) == (ErrorCode.COMPARE_FAILED, updated)
+    assert write(Kind.DELETE, updated)[0] == 0
+    assert write(Kind.CAS, updated) == (ErrorCode.COMPARE_FAILED, 0)
