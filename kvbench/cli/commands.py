@@ -88,14 +88,38 @@ def run(**options: object) -> int:
 @click.option("--trace", "trace", metavar="FOLDER", default="",
               help="Where the files of a real cluster's nodes and pods are, for pods-openb: which scoring policy leaves"
                    " the fewest pods over.")  # fmt: skip
+@click.option("--fit", metavar="POD", default="",
+              help="With kubectl's output: count how many more of this pod fit. NAMESPACE/NAME, or a file with a Pod"
+                   " or a Deployment.")  # fmt: skip
+@click.option("--fail-nodes", metavar="NODES", multiple=True,
+              help="With kubectl's output: reschedule the pods of these nodes. NAME,... or LABEL=VALUE,...; may be"
+                   " repeated.")  # fmt: skip
+@click.option("--repack", is_flag=True,
+              help="With kubectl's output: place all pods anew, for example with --set"
+                   " scheduler.scoring=most-allocated.")  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="As JSON.")
-def schedule(workload: str, engines: tuple[str, ...], settings: tuple[str, ...], trace: str, as_json: bool) -> int:
+def schedule(
+    workload: str, engines: tuple[str, ...], settings: tuple[str, ...], trace: str, fit: str,
+    fail_nodes: tuple[str, ...], repack: bool, as_json: bool,
+) -> int:  # fmt: skip
     """Place the pods of WORKLOAD (pods-30k-nodes-1k, or a file) by kube-scheduler's rules, and say how fast that was.
 
     The decisions alone, on one thread and without a store. Pods that fit nowhere are listed with the reason.
+
+    WORKLOAD may also be a scheduler_perf file (FILE#CASE/WORKLOAD), or the output of `kubectl get nodes,pods -A -o
+    json` in a .json or .yaml file.
     """
+    from kvbench.config.file_kinds import is_cluster_dump
     from kvbench.config.trace import is_trace
 
+    if is_cluster_dump(workload) and not (engines or trace):
+        from kvbench.cli.what_if import what_if_command
+
+        return what_if_command(workload, settings, fail_nodes, repack, fit, as_json)
+    if fit or fail_nodes or repack:
+        raise click.UsageError(
+            "--fit, --fail-nodes and --repack need kubectl's output in a .json or .yaml file, and no --engine"
+        )
     if trace or is_trace(workload):
         from kvbench.cli.trace import trace_command
 

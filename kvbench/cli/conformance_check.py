@@ -8,7 +8,8 @@ from pathlib import Path
 
 from kvbench.cli import consoles
 from kvbench.cli.scheduling import say
-from kvbench.config.pods import load_pods
+from kvbench.config.pods_run import load_any_pods
+from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.config.source import ConfigError
 from kvbench.jit import ahead
 from kvbench.kubernetes import conformance
@@ -39,7 +40,12 @@ def judge_command(
         )
     if len(set(engines)) > 1:
         raise ConfigError("--engine kubernetes is compared with one other engine: leave the others out")
-    workload = load_pods(name, settings)
+    workload = load_any_pods(name, settings)
+    if isinstance(workload, BenchmarkWorkload) and (workload.refusal or workload.store_refusal):
+        raise ConfigError(
+            f"{name}: does more than create nodes and plain pods, so its choices cannot be compared pod by pod;"
+            " `kvbench run` with --target kubernetes measures it"
+        )
     engine = engines[0] if engines else workload.options.engine.name.lower()
     workload = replace(workload, options=replace(workload.options, engine=Engine[engine.upper()]))
     spec = parse_target(schedulers[0])
@@ -47,7 +53,8 @@ def judge_command(
         spec = replace(spec, store="raft")
     spec, workload = conformance.with_configuration(spec, workload)
     spec = conformance.for_judging(spec, workload)
-    rules_of(launch.check_startable(spec).version)
+    if server := launch.check_startable(spec):
+        rules_of(server.version)  # Refuses an old one before anything starts.
     ahead.compile_ahead([KERNELS, conformance.KERNELS], say)
     said_at = time.monotonic()
 

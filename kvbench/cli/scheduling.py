@@ -2,8 +2,7 @@
 
 import sys
 import time
-from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -13,12 +12,15 @@ from rich.markup import escape
 from rich.table import Table
 
 from kvbench.cli import consoles
-from kvbench.config.pods import PodsWorkload, load_pods
+from kvbench.config.pods import PodsWorkload
+from kvbench.config.pods_run import load_any_pods
+from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.config.source import ConfigError
 from kvbench.jit import ahead
 from kvbench.run.request import ExitCode
 from kvbench.run.scheduling import percent
 from kvbench.sched.columns import ClusterError
+from kvbench.sched.reasons import by_reason
 from kvbench.sched.scheduler import KERNELS, Scheduler
 from kvbench.sched.state import Engine
 
@@ -38,7 +40,7 @@ class Placement:
 
     def as_dict(self) -> dict[str, Any]:
         """For ``--json``."""
-        general: Any = self.scheduler.state.general[0]
+        general = self.scheduler.state.general[0]
         decisions = int(general["decisions"])
         return {
             "engine": self.engine,
@@ -53,7 +55,11 @@ class Placement:
 
 def schedule_command(name: str, engines: Sequence[str], settings: Sequence[str], as_json: bool) -> int:
     """Place the pods of a workload with each engine. Returns the exit code: 4 when engines differ."""
-    workload = load_pods(name, settings)
+    workload = load_any_pods(name, settings)
+    if isinstance(workload, BenchmarkWorkload) and workload.refusal:
+        raise ConfigError(f"{workload.refusal}; `kvbench run` with --target kubernetes runs it")
+    for note in workload.notes:
+        print(f"kvbench: {workload.name}: {note}", file=sys.stderr, flush=True)
     if workload.events:
         left_out = "its [[events]] are left out, and all nodes are there from the start: only `kvbench run` has them"
         print(f"kvbench: {workload.name}: {left_out}", file=sys.stderr, flush=True)
@@ -82,26 +88,12 @@ def place(workload: PodsWorkload, engine: str) -> Placement:
     """Place all pods with one engine. Raises ConfigError for a cluster that is too large."""
     options = replace(workload.options, engine=Engine[engine.upper()])
     try:
-        scheduler = Scheduler(workload.nodes, workload.specs, workload.spec_of, options)
+        replay = replace(workload, options=options).replay()
+        wall, cpu = time.perf_counter(), time.thread_time()
+        sum(replay.run())
     except ClusterError as problem:
         raise ConfigError(f"{workload.name}: {problem}") from None
-    waves = [scheduler.queue(np.flatnonzero(workload.wave == wave)) for wave in np.unique(workload.wave)]
-    queue = np.concatenate(waves)
-    wall, cpu = time.perf_counter(), time.thread_time()
-    for first in range(0, len(queue), CHUNK):
-        scheduler.place(queue[first : first + CHUNK])
-    return Placement(engine, scheduler, time.perf_counter() - wall, time.thread_time() - cpu)
-
-
-def unplaced(workload: PodsWorkload, scheduler: Scheduler) -> list[dict[str, Any]]:
-    """Why pods fit nowhere: for each reason how many, and the first of them."""
-    counts = Counter(scheduler.unplaced.values())
-    first: dict[str, int] = {}
-    for pod, reason in scheduler.unplaced.items():
-        first.setdefault(reason, pod)
-    return [
-        {"pods": count, "first": workload.pod_name(first[why]), "reason": why} for why, count in counts.most_common()
-    ]
+    return Placement(engine, replay.scheduler, time.perf_counter() - wall, time.thread_time() - cpu)
 
 
 def summary(workload: PodsWorkload, done: Sequence[Placement], alike: bool) -> dict[str, Any]:
@@ -113,7 +105,7 @@ def summary(workload: PodsWorkload, done: Sequence[Placement], alike: bool) -> d
         "alike": alike,
         "engines": [each.as_dict() for each in done],
         "use": done[-1].scheduler.use(),
-        "unplaced": unplaced(workload, done[-1].scheduler),
+        "unplaced": by_reason(done[-1].scheduler.unplaced, workload.pod_name),
     }
 
 
@@ -140,9 +132,14 @@ def show(workload: PodsWorkload, done: Sequence[Placement], alike: bool) -> None
         f"Requested of a node: CPU {percent(cpu)}, memory {percent(memory)};"
         f" pods {pods['mean']:.1f} ({pods['least']:.0f} to {pods['most']:.0f})."
     )
-    reasons = unplaced(workload, done[-1].scheduler)
+    for line in reason_lines(by_reason(done[-1].scheduler.unplaced, workload.pod_name)):
+        console.print(line, markup=False, soft_wrap=True)
+
+
+def reason_lines(reasons: Sequence[dict[str, Any]]) -> Iterator[str]:
+    """The first few of ``by_reason``."""
     for each in reasons[:REASONS_SHOWN]:
         more = f" and {each['pods'] - 1:,} more" if each["pods"] > 1 else ""
-        console.print(f"{each['first']}{more}: {each['reason']}", markup=False, soft_wrap=True)
+        yield f"{each['first']}{more}: {each['reason']}"
     if len(reasons) > REASONS_SHOWN:
-        console.print(f"... and {len(reasons) - REASONS_SHOWN:,} more reasons: --json has all of them.")
+        yield f"... and {len(reasons) - REASONS_SHOWN:,} more reasons: --json has all of them."

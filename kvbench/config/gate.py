@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kvbench.config.scheduler_perf import is_benchmark
+from kvbench.config.file_kinds import is_kubernetes_file
 from kvbench.config.source import Document
 from kvbench.config.table import Table
 from kvbench.config.workload import find_workload
@@ -25,7 +25,7 @@ class GateKeys:
 
 def load_gate(name: str, settings: Sequence[str] = ()) -> GateKeys:
     """Read the table [gate] of a workload, or of a file that has nothing else. Raises ConfigError."""
-    if is_benchmark(name):
+    if is_kubernetes_file(name):
         # Kubernetes' own files have no such table.
         return GateKeys(name, {}, {})
     path = find_workload(name)

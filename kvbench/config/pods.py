@@ -37,7 +37,9 @@ from kvbench.sched.columns import Options
 from kvbench.sched.labels import full_name
 from kvbench.sched.matching import all_hold
 from kvbench.sched.objects import HOSTNAME, ZONE, Budget, Labels, Node, Pod, Requirement, Resources, Spread
+from kvbench.sched.replay import Replay
 from kvbench.sched.state import NODES_MAX, Engine
+from kvbench.sched.steps import Arrive, SetNodes, Step
 
 COMMON = ("cpu", "memory", "ephemeral-storage")
 EXTENDED = re.compile(r"hugepages-[0-9]+[KMG]i|[a-z0-9][a-z0-9.-]*/[A-Za-z0-9][A-Za-z0-9._-]*")
@@ -111,6 +113,13 @@ class PodsWorkload:
     faults: tuple[Fault, ...] = ()
     check: bool = False
     """Whether the store's history is followed and judged."""
+    steps: tuple[Step, ...] = ()
+    """What happens in memory, where that is more than waves of pods."""
+
+    def replay(self) -> Replay:
+        """The workload, ready to be placed in memory. Raises ClusterError."""
+        waves = (Arrive(np.flatnonzero(self.wave == wave)) for wave in np.unique(self.wave))
+        return Replay(self.steps or (SetNodes(self.nodes), *waves), self.specs, self.spec_of, self.options)
 
     @property
     def kills_schedulers(self) -> bool:
@@ -249,12 +258,17 @@ def spread_by_default(table: Table, own: Labels, nodes: Sequence[Node]) -> tuple
     """Kubernetes' own constraints for pods that a Service or a controller selects: over nodes, and over zones."""
     if not own:
         table.fail("selected", "means nothing without labels, by which the pods would be selected")
-    selector = tuple(Requirement(key, "In", (value,)) for key, value in own)
     zoned = {any(key == ZONE for key, _ in node.labels) for node in nodes}
     if len(zoned) > 1:
         table.fail("selected", f"needs the label {ZONE} on all nodes, or on none")
+    return default_spreads(own, True in zoned)
+
+
+def default_spreads(selected: Labels, is_zoned: bool) -> tuple[Spread, ...]:
+    """The default constraints of pods that are selected by these labels. ``is_zoned``: every node has a zone."""
+    selector = tuple(Requirement(key, "In", (value,)) for key, value in selected)
     over_nodes = Spread(HOSTNAME, selector, 3, required=False)
-    return (over_nodes, Spread(ZONE, selector, 5, required=False)) if True in zoned else (over_nodes,)
+    return (over_nodes, Spread(ZONE, selector, 5, required=False)) if is_zoned else (over_nodes,)
 
 
 def check_totals(top: Table, nodes: Sequence[Node], pods: Sequence[Table]) -> None:

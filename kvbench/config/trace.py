@@ -10,6 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from kvbench.config.csv_source import Row, RowError, read_csv
+from kvbench.config.file_kinds import is_kubernetes_file
 from kvbench.config.pods_keys import PODS_MAX
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Key, KeyTable, Table
@@ -83,11 +84,13 @@ class Trace:
 
 def is_trace(name: str) -> bool:
     """Whether a workload, by name or path, is about a trace. Raises ConfigError."""
-    return "trace" in Document.read(find_workload(name), name).values
+    return not is_kubernetes_file(name) and "trace" in Document.read(find_workload(name), name).values
 
 
 def load_trace_workload(name: str, settings: Sequence[str] = (), folder: str = "") -> TraceWorkload:
     """Read a workload and apply ``--set`` options and ``--trace FOLDER``. The trace is not read. Raises ConfigError."""
+    if is_kubernetes_file(name):
+        raise ConfigError(f"--trace {folder}: {name} has pods of its own; leave the option out")
     path = find_workload(name)
     shown = str(path) if path.parent != WORKLOADS_FOLDER else f"workloads/{path.name}"
     document = Document.read(path, shown)

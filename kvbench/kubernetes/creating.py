@@ -10,8 +10,10 @@ from typing import NamedTuple
 
 from kvbench.kubernetes.tally import Tally
 from kvbench.ops.errors import ErrorCode
-from kvbench.targets.kubernetes_api import Access, Caller, message_of
+from kvbench.targets.kubernetes_api import Access, ApiError, Caller, message_of
 
+CREATE = 0
+"""The position of creations among a tally's operations."""
 AGAIN_S = 0.1
 WAIT_S = 0.05
 CODES = {
@@ -39,6 +41,10 @@ class Job(NamedTuple):
     body: bytes
     key: str = ""
     """Of a pod: NAMESPACE/NAME."""
+    before: Callable[[], None] | None = None
+    """Creates what the object needs."""
+    after: Callable[[bytes], None] | None = None
+    """Gets the object as it was stored."""
 
 
 class Creators:
@@ -110,11 +116,15 @@ class Creators:
                 if self._stopping:
                     return  # Nothing new, even if it was due by now.
                 self._create(caller, self._job_of(number), due_ns)
+        except (OSError, HTTPException, ApiError, LookupError, ValueError) as error:  # Of a job's before or after.
+            self.refused, self._stopping = self.refused or str(error) or type(error).__name__, True
         finally:
             caller.close()
 
     def _create(self, caller: Caller, job: Job, due_ns: int) -> None:
         """Create one object; what may succeed later is tried again until the time-out."""
+        if job.before is not None:
+            job.before()
         begun_ns = time.monotonic_ns()
         self._on_issue(job, due_ns)
         self._tally.issued(self._operation, due_ns, begun_ns)
@@ -132,6 +142,10 @@ class Creators:
                 self._tally.done(self._operation, due_ns, begun_ns, now)
                 with self._lock:
                     self.created += 1
+                if job.after is not None:
+                    if status == HTTPStatus.CONFLICT:
+                        _, body = caller.call("GET", f"{job.path}/{job.key.partition('/')[2]}")
+                    job.after(body)
                 return
             self._tally.failed(self._operation, code or code_of(status), due_ns, now)
             if 400 <= status < 500 and status != HTTPStatus.TOO_MANY_REQUESTS:

@@ -13,20 +13,17 @@ from typing import Any
 
 from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_run import NODES
-from kvbench.config.quantities import amount
-from kvbench.config.scheduler_perf_pods import BenchmarkWorkload
 from kvbench.control.interface import PodsEngine
 from kvbench.control.manifests import compact
 from kvbench.kubernetes import limits, metrics
-from kvbench.kubernetes.batches import Batch, OfWorkload, Requested
-from kvbench.kubernetes.creating import Creators, Job
+from kvbench.kubernetes.batches import Batch, Requested
+from kvbench.kubernetes.creating import CREATE, Creators, Job
 from kvbench.kubernetes.figures import check, store_requests
 from kvbench.kubernetes.manifests import node_object
 from kvbench.kubernetes.node_use import NodeUse
-from kvbench.kubernetes.operations import Operations
 from kvbench.kubernetes.pods import Pods
 from kvbench.kubernetes.tally import Tally
-from kvbench.kubernetes.throughput import scheduling_throughput
+from kvbench.kubernetes.throughput import collection_end, scheduling_throughput
 from kvbench.kubernetes.watching import BoundPods, pending_pods
 from kvbench.load.duration import durations
 from kvbench.load.interface import EngineError, Progress
@@ -42,7 +39,6 @@ from kvbench.targets.kubernetes_api import ApiError, Caller, message_of
 STILL_S = 1.0
 """When no pod got a node for so long, those that wait are looked at: some may fit nowhere."""
 POLL_S = 0.02
-CREATE = 0
 OPERATIONS = ("create", POD)
 
 
@@ -56,10 +52,9 @@ class KubernetesEngine(PodsEngine):
         self.phase = Phase("none")
         self.broken: list[str] = []
         """What is wrong with where pods run."""
-        self._benchmark = workload.benchmark if isinstance(workload, BenchmarkWorkload) else None
-        self._operations = Operations(target.access, self._place_before, lambda: self._stops > 0)
         self._node_use = NodeUse()
         """With the pods of earlier phases."""
+        self._batch = Batch(workload, self._node_use.requested)
         self._tally = Tally("none", OPERATIONS, 0)
         self._pods = Pods(self._tally, OPERATIONS.index(POD))
         self._watch = BoundPods(
@@ -85,13 +80,14 @@ class KubernetesEngine(PodsEngine):
         self._node_use.deleted(key)
         self._pods.was_deleted(key)
 
+    def _namespaces(self) -> set[str]:
+        return {spec.namespace for spec in self.workload.specs}
+
     def open(self) -> None:
         """Make the namespaces, and watch pods. Raises EngineError."""
         caller = Caller(self.target.access)
         try:
-            # Those of a benchmark have labels, and are made by its operations.
-            names = set() if self._benchmark else {spec.namespace for spec in self.workload.specs}
-            for name in names:
+            for name in self._namespaces():
                 body = compact({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}).encode()
                 status, answer = caller.call("POST", "/api/v1/namespaces", body)
                 if status not in (HTTPStatus.CREATED, HTTPStatus.CONFLICT):
@@ -114,7 +110,7 @@ class KubernetesEngine(PodsEngine):
         operations = ("node",) if phase.name == NODES else OPERATIONS
         self._tally = Tally(phase.name, operations, time.monotonic_ns())
         self._total = PhaseTotal(phase.name, operations, self._tally.start_ns)
-        work = self._write_nodes if phase.name == NODES else self._place_pods
+        work = self._set_up if phase.name == NODES else self._place_pods
         self._thread = threading.Thread(target=self._run, args=(work,), name=f"kubernetes-{phase.name}", daemon=True)
         self._thread.start()
 
@@ -123,18 +119,13 @@ class KubernetesEngine(PodsEngine):
             work()
         except (OSError, ApiError) as error:
             self._failure = f"the API server: {error}"
+        except EngineError as error:
+            self._failure = str(error)
         except Exception as error:
             self._failure = f"{type(error).__name__}: {error}"
 
-    def _write_nodes(self) -> None:
-        """One after the other: kube-scheduler's choice among equal nodes depends on their order. Of a benchmark, all
-        that comes before what it measures.
-        """
-        if self._benchmark is not None:
-            for operation in self._benchmark.before:
-                if not self._stops:
-                    self._operations.carry_out(operation)
-            return
+    def _set_up(self) -> None:
+        """Write the nodes one after the other: kube-scheduler's choice among equal nodes depends on their order."""
         nodes = self.workload.nodes
 
         def job_of(number: int) -> Job:
@@ -147,75 +138,58 @@ class KubernetesEngine(PodsEngine):
         self._creators.join()
         self._refused()
 
-    def _create(self, batch: Batch, pods: Pods, tally: Tally, phase: Phase) -> Creators:
-        """Begin to create pods."""
-        store = self.workload.store
-        self._pods = pods
-        self._node_use.requested |= batch.requested
-        batch.requested = self._node_use.requested
+    def _drive(self, pods: Pods) -> int:
+        """Create the pods and wait until each has a node or fits nowhere. Returns when the last one was sent."""
+        store, tally, phase, count = self.workload.store, self._tally, self.phase, len(self.workload.spec_of)
         creators = self._creators = Creators(
-            self.target.access, tally, CREATE, batch.count, batch.job_of,
+            self.target.access, tally, CREATE, count, self._batch.job_of,
             threads=store.connections,
             timeout_s=self.plan.timeout_s,
             gap_ns=round(1e9 / phase.rates_ops_s[0]) if phase.rates_ops_s else 0,
             end_ns=tally.start_ns + round(phase.duration_s * 1e9) if phase.duration_s else 0,
-            # Kubernetes' benchmarks create all pods as fast as they can.
-            has_room=lambda: self._benchmark is not None or pods.under_way < store.pods_at_once,
+            has_room=lambda: pods.under_way < store.pods_at_once,
             on_issue=pods.created,
             on_lost=pods.was_lost,
         )  # fmt: skip
         creators.start()
-        return creators
-
-    def _place_before(self, batch: Batch, waits: bool) -> None:
-        """Pods that are there before anything is measured."""
-        tally = Tally("before", OPERATIONS, time.monotonic_ns())
-        pods = Pods(tally, OPERATIONS.index(POD))
-        creators = self._create(batch, pods, tally, Phase("before"))
-        if waits:
-            self._await_nodes(creators, pods)
-        else:
-            creators.join()
+        self._await_nodes(creators, pods)
         self._refused()
+        self._ended = "count" if creators.next == count else "duration"
+        return tally.last_sent_ns
+
+    def _conclude(self, pods: Pods) -> dict[str, Any]:
+        """What is done after the measurement. Returns more figures."""
+        checked, self.broken = check(self.workload, pods, self._batch.spec_of)
+        return {"checked": checked, "foreign": pods.foreign, "threshold": None}
 
     def _place_pods(self) -> None:
-        """Create the pods that are measured, and wait until each has a node or fits nowhere."""
+        """``_drive``, and what it cost."""
         phase = self.phase
-        measured = None if self._benchmark is None else self._benchmark.measured
-        batch = OfWorkload(self.workload) if measured is None else self._operations.batch(measured)
         before = metrics.read(self.target.scheduler_metrics())
         requests = store_requests(self.target)
         self._tally.start_ns = start_ns = time.monotonic_ns()
-        pods = Pods(self._tally, OPERATIONS.index(POD))
+        pods = self._pods = Pods(self._tally, OPERATIONS.index(POD))
         used = limits.use_of(self.target.members)
-        creators = self._create(batch, pods, self._tally, phase)
-        self._await_nodes(creators, pods)
+        waited_from_ns = self._drive(pods)
         after_use = limits.use_of(self.target.members)
         own_s = after_use.processes["kvbench"] - used.processes["kvbench"]
         self._use = ThreadUse(round(1e9 * (after_use.at_s - used.at_s)), round(1e9 * own_s), 0)
-        self._refused()
-        self._ended = "count" if creators.next == batch.count else "duration"
         if phase.name != MEASURED:
             return
         found = metrics.decisions(before, metrics.read(self.target.scheduler_metrics()))
-        wall_s = (self._tally.last_ns - start_ns) / 1e9
+        wall_s = max(self._tally.last_ns - start_ns, 0) / 1e9
         share = found["decided_s"] / wall_s if wall_s else 0.0
         is_paced = bool(phase.rates_ops_s) and pods.under_way == 0 and self._is_prompt(phase)
         limit = limits.limit_of(used, after_use, share, is_paced)
         made = store_requests(self.target) - requests
-        if isinstance(batch, OfWorkload):
-            checked, self.broken = check(self.workload, pods, batch.spec_of)
-        else:
-            checked = 0
-        self._figures = self._summary(pods, found, share, made) | {
-            "checked": checked,
+        end_ns = collection_end(waited_from_ns, self._tally.last_ns)
+        self._figures = self._conclude(pods) | self._summary(pods, found, share, made) | {
             "broken": self.broken,
             "limit": limit.name,
             "limit_reason": limit.reason,
             "decisions_by_plugin": {name: value for name, value in found.items() if name.endswith("_us")},
             "cores": {name: round(value, 3) for name, value in limits.shares(used, after_use).items()},
-            "scheduling_throughput": scheduling_throughput(pods.bound_ns, start_ns, self._tally.last_ns),
-            "threshold": None if self._benchmark is None else self._benchmark.threshold,
+            "scheduling_throughput": scheduling_throughput(pods.bound_ns, start_ns, end_ns),
         }
 
     def _is_prompt(self, phase: Phase) -> bool:
@@ -267,7 +241,6 @@ class KubernetesEngine(PodsEngine):
             "refused": {},
             "replaced": 0,
             "evicted": pods.gone,
-            "foreign": 0 if self._benchmark else pods.foreign,
             "left_out": pods.lost,
             "requests_per_pod": requests / bound if bound and requests else None,
             "decisions": sum(attempts.values()),
@@ -282,13 +255,8 @@ class KubernetesEngine(PodsEngine):
 
     def _rooms(self) -> dict[str, Requested]:
         """By node, its CPU and memory."""
-        if self._benchmark is None:
-            rooms = {node.name: dict(node.resources) for node in self.workload.nodes}
-            return {name: (room["cpu"], room["memory"]) for name, room in rooms.items()}
-        return {
-            name: (amount("cpu", cpu), amount("memory", memory))
-            for name, (cpu, memory) in self._operations.rooms.items()
-        }
+        rooms = {node.name: dict(node.resources) for node in self.workload.nodes}
+        return {name: (room["cpu"], room["memory"]) for name, room in rooms.items()}
 
     def poll(self) -> tuple[Progress, PhaseResult | None]:
         """Counters now, and the seconds that became final since the last poll: all, once the phase's threads ended."""
@@ -306,7 +274,7 @@ class KubernetesEngine(PodsEngine):
         nodes = self.phase.name == NODES
         return Progress(
             elapsed_s=max(0, time.monotonic_ns() - self._tally.start_ns) / 1e9,
-            offered=0 if self._creators is None else self._creators.next,
+            offered=created if self._creators is None else self._creators.next,
             completed=created if nodes else len(self._pods.bound_ns),
             errors=0,
             in_flight=0 if nodes else max(self._pods.under_way, 0),
@@ -369,5 +337,4 @@ class KubernetesEngine(PodsEngine):
         self._stops = 2
         if self._thread is not None:
             self._thread.join()
-        self._operations.close()
         self._watch.close()

@@ -71,7 +71,6 @@ class PodText:
         metadata = {name: value for name, value in content["metadata"].items() if name not in ("name", "generateName")}
         rest = {name: value for name, value in content.items() if name != "metadata"}
         self.namespace = str(metadata.get("namespace", "default"))
-        self.spec: Content = content["spec"]
         missing = min(size_bytes - len(compact({**rest, "metadata": metadata})) - 64, FILLER_BYTES_MAX)
         if missing > 0:
             metadata["annotations"] = {**metadata.get("annotations", {}), "kvbench/filler": "." * missing}

@@ -1,12 +1,12 @@
 """What is known of each pod from its creation until it has a node."""
 
 import time
-from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
 from kvbench.kubernetes.creating import Job
 from kvbench.kubernetes.tally import Tally
+from kvbench.sched.reasons import by_reason
 
 
 @dataclass
@@ -25,6 +25,7 @@ class Pods:
     bound: dict[str, str] = field(default_factory=dict)
     """Keys of pods -> their nodes, in the order in which that was heard of."""
     bound_ns: list[int] = field(default_factory=list)
+    issued: int = 0
     gone: int = 0
     """Pods that had a node and gave way."""
     foreign: int = 0
@@ -35,6 +36,7 @@ class Pods:
         """A pod is about to be sent to the API server."""
         self.tally.issued(self.operation, due_ns, time.monotonic_ns())
         self.waiting[job.key] = due_ns
+        self.issued += 1
 
     def was_lost(self, job: Job) -> None:
         """It could not be created."""
@@ -57,6 +59,11 @@ class Pods:
         if self.bound.pop(key, None) is not None:
             self.gone += 1
 
+    def forget(self, key: str) -> None:
+        """The workload itself deletes it."""
+        self.waiting.pop(key, None)
+        self.bound.pop(key, None)
+
     @property
     def under_way(self) -> int:
         """Pods that may get a node soon."""
@@ -64,8 +71,4 @@ class Pods:
 
     def unplaced(self) -> list[dict[str, Any]]:
         """Pods that fit nowhere, by reason."""
-        counts = Counter(self.unfit.values())
-        first: dict[str, str] = {}
-        for key, reason in self.unfit.items():
-            first.setdefault(reason, key.rpartition("/")[2])
-        return [{"pods": count, "first": first[why], "reason": why} for why, count in counts.most_common()]
+        return by_reason(self.unfit.copy(), lambda key: key.rpartition("/")[2])

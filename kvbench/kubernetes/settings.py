@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import Any
 
 from kvbench.config.pods import PodsWorkload
-from kvbench.config.scheduler_perf_pods import BenchmarkWorkload
+from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.targets.kubernetes_files import GATES
-from kvbench.targets.spec import KUBERNETES, TargetSpec
+from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec
 
 ARGUMENTS = "kubescheduler.config.k8s.io/v1"
 RESOURCES = [{"name": "cpu", "weight": 1}, {"name": "memory", "weight": 1}]
@@ -30,7 +30,7 @@ def told(spec: TargetSpec, workload: PodsWorkload | None) -> TargetSpec:
     """The target with what the workload says, where that is for kube-scheduler."""
     if spec.kind != KUBERNETES or workload is None:
         return spec
-    if isinstance(workload, BenchmarkWorkload) and workload.benchmark is not None:
+    if isinstance(workload, BenchmarkWorkload):
         gates = json.dumps({GATES: workload.benchmark.feature_gates})
         return replace(spec, scheduling=gates, config=spec.config or workload.benchmark.scheduler_config)
     return replace(spec, scheduling=json.dumps(configuration_of(workload)))
@@ -39,8 +39,13 @@ def told(spec: TargetSpec, workload: PodsWorkload | None) -> TargetSpec:
 def why_not(spec: TargetSpec, workload: PodsWorkload | None) -> str:
     """What keeps a workload from being run on a target, with the remedy; "" when nothing does."""
     if spec.kind != KUBERNETES:
-        refusal = workload.refusal if isinstance(workload, BenchmarkWorkload) else ""
-        return f"{refusal}; --target kubernetes runs it as it is" if refusal else ""
+        if not isinstance(workload, BenchmarkWorkload):
+            return ""
+        if workload.refusal:
+            return f"{workload.refusal}; --target kubernetes runs it as it is"
+        if workload.store_refusal and spec.kind != MEMORY:
+            return f"{workload.store_refusal}; --target memory or --target kubernetes runs it"
+        return ""
     if workload is None:
         return "kube-scheduler places pods: give a workload that has some, such as pods-30k-nodes-1k"
     store = workload.store

@@ -9,6 +9,11 @@ SECOND_NS = 1_000_000_000
 PERCENTILES = (50, 90, 95, 99)
 
 
+def collection_end(waited_from_ns: int, last_bound_ns: int) -> int:
+    """When scheduler_perf stops collecting: it polls once a second, from when it began to wait for the pods."""
+    return waited_from_ns + max(0, math.ceil((last_bound_ns - waited_from_ns) / SECOND_NS)) * SECOND_NS
+
+
 def scheduling_throughput(bound_ns: Sequence[int], start_ns: int, end_ns: int) -> dict[str, float] | None:
     """Average and percentiles of pods a second; None for runs that are too short. ``bound_ns``: when each pod had a
     node. ``start_ns``: when pods began to be counted.

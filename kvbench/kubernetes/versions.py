@@ -41,7 +41,7 @@ class VersionRules:
         allocatable = state.nodes.allocatable.reshape(-1, nodes)[:2]
         requested = state.nodes.requested.reshape(-1, nodes)[:2]
         before, after = _balance(requested, allocatable), _balance(requested + request, allocatable)
-        return after - (50 + (50 + after - before) // 2)
+        return np.asarray(after - (50 + (50 + after - before) // 2), np.int64)
 
 
 CURRENT = VersionRules()

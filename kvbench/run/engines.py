@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from kvbench.admin.addresses import numeric_address
 from kvbench.config.pods import PodsWorkload
+from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.load.interface import LoadEngine
 from kvbench.load.plan import Plan
 from kvbench.run.request import Display
@@ -51,8 +52,11 @@ def make_engine(
     ``running``: the target, for an engine that has to know more of it than addresses.
     """
     if isinstance(running, LocalKubernetes) and placing is not None:
+        from kvbench.kubernetes.benchmark.engine import BenchmarkEngine
         from kvbench.kubernetes.engine import KubernetesEngine
 
+        if isinstance(placing, BenchmarkWorkload):
+            return BenchmarkEngine(placing, plan, running)
         return KubernetesEngine(placing, plan, running)
     if spec.kind == MEMORY and placing is not None:
         from kvbench.control.memory import MemoryEngine

@@ -1,7 +1,8 @@
 """Why a pod fits nowhere, in the words of kube-scheduler's events."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, TypeVar
 
 import numpy as np
 
@@ -10,6 +11,7 @@ from kvbench.jit.records import Numbers
 from kvbench.sched.filters import prepare, rejection
 from kvbench.sched.state import Reason, State
 
+PodKey = TypeVar("PodKey")
 SPREAD = "node(s) didn't match pod topology spread constraints"
 TEXTS = {
     Reason.UNSCHEDULABLE: "node(s) were unschedulable",
@@ -49,3 +51,10 @@ def explain(state: State, spec: int, resources: Sequence[str]) -> str:
     # Kubernetes sorts the lines as text.
     lines = sorted(f"{count} {text}" for text, count in counts.items() if count)
     return f"0/{nodes} nodes are available: {', '.join(lines)}."
+
+
+def by_reason(unplaced: Mapping[PodKey, str], name_of: Callable[[PodKey], str]) -> list[dict[str, Any]]:
+    """For each reason, the commonest first: how many pods fit nowhere, and the first of them."""
+    first = {reason: pod for pod, reason in reversed(list(unplaced.items()))}
+    counts = Counter(unplaced.values()).most_common()
+    return [{"pods": count, "first": name_of(first[reason]), "reason": reason} for reason, count in counts]

@@ -69,9 +69,13 @@ class Scheduler:
 
     def use(self) -> dict[str, dict[str, float]]:
         """Shares of the nodes' CPU and memory that are requested, and pods per node: least, mean, most."""
+        return extent(self.use_by_node())
+
+    def use_by_node(self) -> dict[str, Column]:
+        """The same for each node."""
         nodes, count = self.state.nodes, len(self.nodes)
         shares = nodes.requested[: 2 * count] / nodes.allocatable[: 2 * count]
-        return extent({"cpu": shares[:count], "memory": shares[count:], "pods": nodes.pods})
+        return {"cpu": shares[:count], "memory": shares[count:], "pods": nodes.pods}
 
     @property
     def node_of(self) -> Column:

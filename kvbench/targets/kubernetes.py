@@ -149,6 +149,7 @@ class LocalKubernetes:
             "--max-requests-inflight=0",
             "--max-mutating-requests-inflight=0",
             "--profiling=false",
+            *files.runtime_config(self.spec),
             *files.feature_gates(self.spec),
         ]
 

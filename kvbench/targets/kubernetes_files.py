@@ -81,6 +81,13 @@ def feature_gates(spec: TargetSpec) -> list[str]:
     return [f"--feature-gates={','.join(f'{name}={str(on).lower()}' for name, on in gates.items())}"] if gates else []
 
 
+def runtime_config(spec: TargetSpec) -> list[str]:
+    """The API server's flag for alpha and beta APIs, where a feature gate needs some. Which ones varies by version."""
+    gates = settings_of(spec).get(GATES) or {}
+    needed = any(on and name.startswith(("DRA", "DynamicResource", "GenericWorkload")) for name, on in gates.items())
+    return ["--runtime-config=api/all=true"] if needed else []
+
+
 def configuration(spec: TargetSpec, kubeconfig: Path) -> dict[str, Any]:
     """The scheduler's: the user's own, else what the workload says; with the way to the API server."""
     settings = {name: value for name, value in settings_of(spec).items() if name != GATES}

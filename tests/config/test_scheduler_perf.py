@@ -5,13 +5,13 @@ from pathlib import Path
 import pytest
 
 from kvbench.config.pods_run import load_for_run
-from kvbench.config.scheduler_perf import load_benchmark, read_template
-from kvbench.config.scheduler_perf_pods import BenchmarkWorkload, load_for_engines, node_contents
+from kvbench.config.scheduler_perf import templates
+from kvbench.config.scheduler_perf.benchmark import load_benchmark
+from kvbench.config.scheduler_perf.workload import BenchmarkWorkload, load_for_engines
 from kvbench.config.source import ConfigError
+from kvbench.config.yaml_source import parse_yaml
 from kvbench.sched.objects import HOSTNAME, ZONE, Requirement
 from kvbench.targets.spec import parse_target
-
-pytest.importorskip("yaml")
 
 CONFIG = """
 - name: Spreading
@@ -40,6 +40,7 @@ CONFIG = """
     params: {nodes: 50, pods: 100}
 - name: Churning
   workloadTemplate:
+  - {opcode: createNodes, count: 1}
   - opcode: churn
     mode: create
     templatePaths: [pod.yaml]
@@ -101,7 +102,8 @@ def test_such_a_file_is_a_workload_of_run(config: Path) -> None:
     assert isinstance(workload.placing, BenchmarkWorkload)
     assert workload.name == "Spreading-50Nodes-more"
     assert workload.plan.phases[-1].count == 104
-    with pytest.raises(ConfigError, match="taken as it is"):
+    assert load_for_run(f"{config}#Spreading/5Nodes", ["params.pods=3"]).plan.phases[-1].count == 7
+    with pytest.raises(ConfigError, match="only this workload's params"):
         load_for_run(f"{config}#Spreading/5Nodes", ["pods.pod.count=1"])
 
 
@@ -121,13 +123,13 @@ def test_what_kvbenchs_schedulers_lack_is_named_and_kubernetes_gets_it(config: P
     from kvbench.kubernetes.settings import told, why_not
 
     found = load_for_engines(f"{config}#Churning/one")
-    assert f"{config}:28: kvbench's own schedulers are not made for churn" in found.refusal
+    assert f"{config}:29: a run through a store does not support churn" in found.store_refusal
     assert "--target kubernetes runs it" in why_not(parse_target("etcd"), found)
-    assert why_not(parse_target("kubernetes"), found) == ""
+    assert why_not(parse_target("kubernetes"), found) == why_not(parse_target("memory"), found) == ""
     assert told(parse_target("kubernetes"), found).scheduling == '{"featureGates": {}}'
     template = config.parent / "spread.yaml"
-    template.write_text(SPREAD + "  volumes:\n  - name: v\n")
-    assert f"{template}:14: spec.volumes" in load_for_engines(f"{config}#Spreading/5Nodes").refusal
+    template.write_text(SPREAD + "  volumes:\n  - {name: v, persistentVolumeClaim: {claimName: c}}\n")
+    assert "do not support persistent volumes" in load_for_engines(f"{config}#Spreading/5Nodes").refusal
 
 
 @pytest.mark.parametrize(
@@ -136,6 +138,9 @@ def test_what_kvbenchs_schedulers_lack_is_named_and_kubernetes_gets_it(config: P
         ("", ("", ""), r"say which of its workloads:\n.*#Spreading/5Nodes\n"),
         ("Spreading/5nodes", ("", ""), 'did you mean "Spreading/5Nodes"'),
         ("Spreading/5Nodes", ("opcode: createNodes", "opcode: createNode"), r':6: kvbench does not do "createNode"'),
+        ("", (CONFIG, "# nothing"), "is empty"),
+        ("Spreading/5Nodes", ("count: 4", "steadyState: true"), 'duration has to be a time such as "10s"'),
+        ("Spreading/5Nodes", ("nodes: 5,", "nodes: 500000,"), "the limit is 100,000"),
         ("Spreading/5Nodes", ("$nodes", "$machines"), 'names "machines", which the workload\'s params lack'),
         ("Spreading/5Nodes", ("count: 4", "count: 4\n    cuont: 3"), 'cuont"; did you mean "count"'),
         ("Spreading/5Nodes", ("    collectMetrics: true\n  workloads:\n  - name: 5", "  workloads:\n  - name: 5"),
@@ -149,25 +154,14 @@ def test_what_cannot_be_meant(config: Path, wanted: str, change: tuple[str, str]
         load_benchmark(f"{config}#{wanted}")
 
 
-def test_a_template_may_number_its_objects(tmp_path: Path) -> None:
-    path = tmp_path / "pod.yaml"
-    path.write_text("metadata:\n  labels:\n    group-{{.Index}}: 'x{{ .Index }}'\n")
-    assert read_template(path, "").of(7).values["metadata"]["labels"] == {"group-7": "x7"}
-    path.write_text("metadata:\n  name: a-{{DivideInt .Index 2}}\n")
-    with pytest.raises(ConfigError, match=r"pod\.yaml:2: of Go templates"):
-        read_template(path, "")
-
-
 def test_nodes_without_a_template_are_those_of_kubernetes(config: Path) -> None:
     config.write_text(CONFIG.replace("    nodeTemplatePath: node.yaml\n", ""))
     found = load_benchmark(f"{config}#Spreading/5Nodes")
-    room = next(node_contents(found.before[0]))["status"]["allocatable"]
+    room = next(templates.nodes(found.operations[0], found))["status"]["allocatable"]
     assert room == {"cpu": "4", "memory": "32Gi", "pods": "110"}
 
 
-def test_a_file_that_grows_when_it_is_read(tmp_path: Path) -> None:
+def test_a_file_that_grows_when_it_is_read() -> None:
     levels = "".join(f"l{n}: &l{n} [{', '.join([f'*l{n - 1}'] * 9)}]\n" for n in range(1, 12))
-    path = tmp_path / "bomb.yaml"
-    path.write_text(f"l0: &l0 [a]\n{levels}")
     with pytest.raises(ConfigError, match="repeats itself too often"):
-        read_template(path, "")
+        parse_yaml(f"l0: &l0 [a]\n{levels}", "bomb.yaml")

@@ -63,22 +63,22 @@ def test_every_engine_places_as_the_scheduler_alone(
     alone = Scheduler(pods.nodes, pods.specs, pods.spec_of, workload(tmp_path, CLUSTER).options)
     alone.place(alone.queue(np.arange(62)))
     assert figures["engine"] == engine.name.lower() and figures["use"] == alone.use()
-    assert figures["created"] == figures["decisions"] == int(result.completed.sum()) == 62
-    assert figures["bound"] == figures["checked"] == 60 and figures["broken"] == []
+    assert figures["created"] == figures["decisions"] == 62
+    assert figures["bound"] == figures["checked"] == int(result.completed.sum()) == 60 and figures["broken"] == []
     (unplaced,) = figures["unplaced"]
     assert (unplaced["pods"], unplaced["first"]) == (2, "large-0") and "Insufficient cpu" in unplaced["reason"]
 
 
 def test_a_further_round_begins_with_empty_nodes(tmp_path: Path) -> None:
     rounds = Rounds(workload(tmp_path, CLUSTER))
-    found = []
+    scheduler, found = rounds.replay.scheduler, []
     for number in (1, 2, 3):
-        while rounds.at < 62:
+        while not rounds.is_over:
             rounds.place(7)
-        assert (rounds.done, len(rounds.scheduler.unplaced)) == (number, 2)
-        found.append(rounds.scheduler.node_of.tolist())
+        assert (rounds.done, len(scheduler.unplaced)) == (number, 2)
+        found.append(scheduler.node_of.tolist())
         rounds.begin()
-        assert rounds.scheduler.use()["pods"]["most"] == 0 and set(rounds.scheduler.node_of.tolist()) == {-1}
+        assert scheduler.use()["pods"]["most"] == 0 and set(scheduler.node_of.tolist()) == {-1}
     assert found[0] == found[1] == found[2] and rounds.decisions == 3 * 62
 
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvbench.kubernetes.throughput import SECOND_NS, scheduling_throughput
+from kvbench.kubernetes.throughput import SECOND_NS, collection_end, scheduling_throughput
 from tests.naive import scheduling_throughput as naive
 
 START_NS = 7 * SECOND_NS + 123
@@ -40,3 +40,9 @@ def test_a_pause_counts_once_for_each_second_that_it_lasted() -> None:
 
 def test_short_runs_say_nothing() -> None:
     assert of([0.1, 0.2, 1.1], 1.9) is None
+
+
+def test_collection_goes_on_until_the_next_poll() -> None:
+    end_s = collection_end(SECOND_NS // 10, 22 * SECOND_NS // 10) / SECOND_NS
+    found = of([0.5] * 100 + [1.5] * 100 + [2.2] * 20, end_s)
+    assert end_s == 3.1 and found is not None and found["Average"] == 60

@@ -1,0 +1,1 @@
+"""Kubernetes' own scheduler benchmarks (test/integration/scheduler_perf), read from the user's checkout."""

@@ -1,0 +1,1 @@
+"""Runs the operations of a scheduler_perf benchmark against the real kube-scheduler."""
