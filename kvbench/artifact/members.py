@@ -6,8 +6,9 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.artifact.samples import Samples
+from kvbench.artifact.samples import NO_PID, Samples
 from kvbench.artifact.schema import KVBENCH_MEMBER, MACHINE_MEMBER
+from kvbench.ops.usage import Usage
 
 COUNTERS = {
     "cpu_user_s": "cpu_user_s",
@@ -27,6 +28,14 @@ MAXIMA = {
 IDLE = ("cpu_idle_s", "cpu_iowait_s")
 BUSY = ("cpu_user_s", "cpu_system_s")
 STEAL = "cpu_steal_s"
+RATES = {
+    "cpu_cores": Usage.CPU_S, "fsync_share": Usage.FSYNC_S, "gc_share": Usage.GC_S,
+    "host_cpu_share": Usage.HOST_CPU_BUSY_S, "host_disk_share": Usage.HOST_DISK_BUSY_S,
+    "host_memory_wait_share": Usage.HOST_MEMORY_WAIT_S, "host_written_bytes_s": Usage.HOST_WRITTEN_BYTES,
+}  # fmt: skip
+"""Key in a remote member's "usage" -> the counter whose growth per second it is."""
+COVERAGE_MIN = 0.9
+"""Readings must span this share of a phase: an endpoint that stops answering must not look idle."""
 
 
 def added_between(samples: Samples, column: str, start_ns: int, end_ns: int) -> float | None:
@@ -74,16 +83,49 @@ def use_of(name: str, samples: Samples, start_ns: int, end_ns: int) -> dict[str,
         sizes = readings(samples, column, start_ns, end_ns)
         entry[column] = int(sizes[-1]) if len(sizes) else None
     entry["samples"] = int(((samples.t_ns >= start_ns) & (samples.t_ns <= end_ns)).sum())
+    if any(len(samples.known(name)[0]) for name in Usage):
+        usage = entry["usage"] = _usage(samples, start_ns, end_ns)
+        entry["rss_bytes_max"] = largest(samples, "rss_bytes", start_ns, _closing_ns(samples, end_ns))
+        entry["cpu_s"] = None if usage["cpu_cores"] is None else usage["cpu_cores"] * (end_ns - start_ns) / 1e9
     return entry
+
+
+def _usage(samples: Samples, start_ns: int, end_ns: int) -> dict[str, float | None]:
+    """What a remote member's metrics showed during a phase."""
+    rates = {key: _rate(samples, counter, start_ns, end_ns) for key, counter in RATES.items()}
+    used, cores = rates["cpu_cores"], largest(samples, Usage.CORES, start_ns, end_ns)
+    available = readings(samples, Usage.HOST_AVAILABLE_BYTES, start_ns, _closing_ns(samples, end_ns))
+    rates["cpu_share"] = used / cores if used is not None and cores else None
+    return {
+        # A reading is a little older than its time stamp, which can push a share above 1.
+        **{key: min(rate, 1.0) if rate and key.endswith("_share") else rate for key, rate in rates.items()},
+        "database_bytes_max": largest(samples, Usage.DATABASE_BYTES, start_ns, _closing_ns(samples, end_ns)),
+        "host_available_bytes_min": int(available.min()) if len(available) else None,
+    }
+
+
+def _closing_ns(samples: Samples, end_ns: int) -> int:
+    """When the reading arrived that was requested at a phase's end."""
+    later = samples.t_ns[samples.t_ns >= end_ns]
+    return int(later[0]) if len(later) else end_ns
+
+
+def _rate(samples: Samples, counter: str, start_ns: int, end_ns: int) -> float | None:
+    grown = added_between(samples, counter, start_ns, end_ns)
+    if grown is None:
+        return None
+    times = samples.t_ns[samples.known(counter)[0]]
+    covered_ns = int(min(end_ns, times[-1]) - max(start_ns, times[0]))
+    return grown * 1e9 / covered_ns if covered_ns > COVERAGE_MIN * (end_ns - start_ns) else None
 
 
 def servers(samples: Mapping[str, Samples], start_ns: int, end_ns: int) -> list[dict[str, Any]]:
     """The servers' entries, without the client's and the machine's."""
-    return [
-        use_of(name, each, start_ns, end_ns)
-        for name, each in samples.items()
-        if name not in (KVBENCH_MEMBER, MACHINE_MEMBER)
-    ]
+    names = [name for name in samples if name not in (KVBENCH_MEMBER, MACHINE_MEMBER)]
+    if all((samples[name].pids == NO_PID).all() for name in names):
+        # Remote members' first rows are in the order in which they happened to answer.
+        names.sort(key=lambda name: (len(name), name))
+    return [use_of(name, samples[name], start_ns, end_ns) for name in names]
 
 
 def machine(

@@ -14,6 +14,7 @@ import numpy.typing as npt
 
 from kvbench.artifact import schema
 from kvbench.artifact.files import json_lines
+from kvbench.ops.usage import Usage
 
 COUNTERS = (
     "cpu_idle_s", "cpu_iowait_s", "cpu_steal_s",
@@ -22,6 +23,7 @@ COUNTERS = (
     "zk_snapshot_files",
     "etcd_server_leader_changes_seen_total", "zk_zxid",
     "etcd_debugging_mvcc_compact_revision",
+    *map(str, Usage),
 )  # fmt: skip
 """Of the counters that machine and servers tell, those that summaries and charts read."""
 COLUMNS = tuple(

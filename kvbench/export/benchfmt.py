@@ -30,7 +30,7 @@ def _configuration(result: Result, in_history: bool) -> list[str]:
         "workload": result.workload,
         "kvbench": manifest.get("kvbench", ""),
         "kvbench-commit": manifest.get("commit", ""),
-        "commit": " ".join(dict.fromkeys(target.commit for target in result.targets)),
+        "commit": " ".join(dict.fromkeys(target.commit or "unknown" for target in result.targets)),
         "cpu": (manifest.get("machine") or {}).get("cpu_model", ""),
         "result": result.name if in_history else "",
     }

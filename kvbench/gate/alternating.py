@@ -116,6 +116,7 @@ class Side:
 
     def _read_cpu(self) -> None:
         """CPU time of the servers at the turn's very start and end, where the sampler's rows may be a second away."""
+        self.loop.sampler.ask_remote_members()
         for member in self.loop.target.members:
             use = ProcessTree(member.pid).read() if member.pid is not None else None
             if use is not None:

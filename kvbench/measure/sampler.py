@@ -11,6 +11,7 @@ from kvbench.measure.budget import Budget
 from kvbench.measure.folder import folder_size
 from kvbench.measure.process import ProcessTree, child_pids, cpu_ns_of_call, uss_bytes
 from kvbench.measure.rows import KVBENCH, MACHINE, ResourceRow, Watched, empty_row
+from kvbench.ops.usage import Usage
 
 USS_SHARE = 0.002
 FOLDER_SHARE = 0.001
@@ -66,9 +67,12 @@ class CountersReader(threading.Thread):
             fresh = {}
         self._budget.spent(now_ns, time.thread_time_ns() - begun_ns)
         self._answers.spent(now_ns, time.monotonic_ns() - now_ns)
+        self._deliver(fresh)
+        self.answered.set()
+
+    def _deliver(self, fresh: Mapping[str, float]) -> None:
         with self._lock:
             self._fresh = fresh
-        self.answered.set()
 
     def take(self) -> Mapping[str, float]:
         """Counters read since the last call; empty when there are none."""
@@ -79,6 +83,47 @@ class CountersReader(threading.Thread):
     def end(self) -> None:
         """Ask no more."""
         self._ended.set()
+
+
+class RemoteReader(CountersReader):
+    """For a member without a local process. Its rates come from its counters, so each answer becomes a row of its own
+    with the time at which it came, and the member is also asked when a phase begins or ends.
+    """
+
+    def __init__(
+        self, member: Watched, counters: Counters, period_ns: int, share: float, sink: Callable[[ResourceRow], None]
+    ) -> None:
+        super().__init__(member, counters, period_ns, share)
+        self._sink = sink
+        self._requested = threading.Event()
+
+    def run(self) -> None:
+        """Ask once a period and on request, until ``end``."""
+        schedule = Schedule(self._period_ns, time.monotonic_ns())
+        while True:
+            now_ns = time.monotonic_ns()
+            if self._requested.is_set() or (self._budget.is_due(now_ns) and self._answers.is_due(now_ns)):
+                self._requested.clear()
+                is_last = self._ended.is_set()
+                self._ask(now_ns)
+                if is_last:
+                    return
+            wait_for_tick(self._requested, schedule)
+
+    def _deliver(self, fresh: Mapping[str, float]) -> None:
+        row = empty_row(time.monotonic_ns(), self.member, None)
+        row["counters"] = fresh
+        row["rss_bytes"] = int(fresh[Usage.RSS_BYTES]) if Usage.RSS_BYTES in fresh else None
+        self._sink(row)
+
+    def request(self) -> None:
+        """Ask now, without waiting for the answer."""
+        self._requested.set()
+
+    def end(self) -> None:
+        """Ask one last time."""
+        super().end()
+        self.request()
 
 
 class Schedule:
@@ -221,9 +266,12 @@ class Sampler:
         for member in members:
             reader = None
             if counters is not None:
-                reader = CountersReader(member, counters, self._period_ns, COUNTERS_SHARE / len(members))
+                settings = member, counters, self._period_ns, COUNTERS_SHARE / len(members)
+                is_remote = member.pid is None and member.data_folder is None
+                reader = RemoteReader(*settings, self._remote_row) if is_remote else CountersReader(*settings)
                 self._readers.append(reader)
-            watches.append(MemberWatch(member, reader, share))
+            if not isinstance(reader, RemoteReader):
+                watches.append(MemberWatch(member, reader, share))
         self._own = MemberWatch(_Self(), None, share)
         self._watches = [*watches, self._own]
         self._server_pids = {watch.pid for watch in watches if watch.pid is not None}
@@ -255,15 +303,33 @@ class Sampler:
         for reader in self._readers:
             if reader.ident is not None:
                 reader.join(max(0.0, until - time.monotonic()))
+                if isinstance(reader, RemoteReader) and not reader.answered.is_set():
+                    # Without a row it would be missing from the summary, and the others would pass for all.
+                    self._remote_row(empty_row(time.monotonic_ns(), reader.member, None))
         self._ended.set()
         if self._thread.ident is not None:
             self._thread.join()
 
     def sample_now(self) -> None:
         """Take a sample in the caller's thread: a phase begins and ends between ticks, and may be shorter than one."""
+        self.ask_remote_members()
         if self.failure is None and self._thread.is_alive():
             try:
                 self._sample(everything=False)
+            except Exception as error:
+                self.failure = error
+
+    def ask_remote_members(self) -> None:
+        """Have the members on other machines read now, without waiting for them."""
+        for reader in self._readers:
+            if isinstance(reader, RemoteReader):
+                reader.request()
+
+    def _remote_row(self, row: ResourceRow) -> None:
+        with self._sampling:
+            try:
+                if self.failure is None and not self._ended.is_set():
+                    self._sink(row)
             except Exception as error:
                 self.failure = error
 

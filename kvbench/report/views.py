@@ -187,7 +187,7 @@ def label_of(target: Mapping[str, Any]) -> str:
     members = number(target.get("members")) or 1
     if members > 1:
         parts.append(f"{members} members")
-    if str(target.get("snapshots", "on")) != "on":
+    if str(target.get("snapshots", "on")) not in ("on", "unknown"):
         parts.append(f"snapshots {target['snapshots']}")
     if target.get("fsync", True) is False:
         parts.append("no fsync")

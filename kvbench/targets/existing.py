@@ -9,6 +9,7 @@ from kvbench.targets.asking import why_no_answer
 from kvbench.targets.cluster import select_endpoints
 from kvbench.targets.probes import PROBES
 from kvbench.targets.running import Member, TargetError
+from kvbench.targets.scraping import scrapers_of
 from kvbench.targets.spec import TargetSpec
 from kvbench.targets.versions import known_data_bug, version_key
 
@@ -25,6 +26,7 @@ class ExistingCluster:
             Member(f"m{index}", address, metrics_address=address) for index, address in enumerate(spec.addresses, 1)
         ]
         versions = [self._ask_version(member.address) for member in self.members]
+        self._scrapers = scrapers_of(spec, self._tls)
         self.version = min(versions, key=version_key)
         self.warnings: list[str] = []
         if len(set(versions)) > 1:
@@ -62,8 +64,8 @@ class ExistingCluster:
         return next((member.address for member in self.members if self._probe.is_leader(member.address)), None)
 
     def counters(self, member: Member) -> dict[str, float]:
-        """etcd's /metrics or ZooKeeper's srvr; empty when it does not answer, or does not allow the question."""
-        return self._probe.counters(member.metrics_address)
+        """etcd's /metrics or ZooKeeper's srvr, and the member's resource use; empty when nothing answers."""
+        return self._scrapers[member.address].with_usage(self._probe.counters(member.metrics_address))
 
     def dead_members(self) -> list[Member]:
         """None: there is no process here to watch."""

@@ -10,6 +10,7 @@ from kvbench.admin.credentials import Credentials
 from kvbench.store_kinds import ETCD, EXTERNAL_STORES, STORE_KINDS, StoreKind, store_kind
 from kvbench.targets.etcdctl_environment import read_etcdctl
 from kvbench.targets.intercept import INTERCEPTS
+from kvbench.targets.metrics_urls import MetricsUrl, by_member, parse_metrics_url
 from kvbench.targets.spec_text import (
     DEFAULT_PORTS,
     TargetSpecError,
@@ -53,6 +54,8 @@ class TargetSpec:
     sasl: bool = False
     user: str = ""
     password: str = field(default="", repr=False)
+    metrics: tuple[MetricsUrl, ...] = ()
+    """Prometheus endpoints of an existing cluster's members and their hosts."""
     name: str = ""
     """What tables and reports call it; empty: its text."""
     binary: str = ""
@@ -125,6 +128,7 @@ _OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
     "commit": (_LOCAL, (*EXTERNAL_STORES, KUBERNETES)),
     "store": (_LOCAL, (KUBERNETES,)),
     "config": (_LOCAL, (KUBERNETES,)),
+    "metrics": (_EXISTING, STORES),
     "name": (_BOTH, KINDS),
     "heap": (_LOCAL, ("zookeeper",)),
     "quota": (_LOCAL, _ETCDS),
@@ -219,7 +223,7 @@ def parse_target(text: str, environment: Mapping[str, str] | None = None) -> Tar
     for typed, value in split_options(query):
         name = typed.lower()  # ZooKeeper's users write tickTime.
         _check_applies(spec, name)
-        if name in seen:
+        if name in seen and name != "metrics":
             raise TargetSpecError(f"option {name!r} is given twice", "keep one of them")
         seen.add(name)
         spec = _PARSERS[name](spec, value)
@@ -252,6 +256,8 @@ def _check_applies(spec: TargetSpec, name: str) -> None:
             f"{name}= is for servers that kvbench starts; {spec.kind}://{','.join(spec.addresses)} runs already",
             f"leave it out, or let kvbench start one: {spec.kind}?{name}=...",
         )
+    if name == "metrics" and spec.is_local:
+        raise TargetSpecError("metrics= is for an existing cluster", "leave it out: local servers are watched directly")
     if scope == _EXISTING and spec.is_local:
         raise TargetSpecError(
             f"{name}= is for an existing cluster; kvbench sets up the servers that it starts (for TLS: tls=on)",
@@ -269,6 +275,7 @@ def _complete(spec: TargetSpec, seen: set[str], environment: Mapping[str, str]) 
     _check_own(spec, seen)
     if spec.sasl and not spec.user:
         raise TargetSpecError("sasl=on is given without user=", "add user=...")
+    by_member(spec.metrics, spec.addresses)
     if spec.password and not spec.user:
         raise TargetSpecError("password= is given without user=", "add user=...")
     if spec.kind == "etcd" and spec.is_local and "user" in seen:
@@ -297,7 +304,7 @@ def _check_own(spec: TargetSpec, seen: set[str]) -> None:
     """What belongs together of a server that the user brings along."""
     if spec.command:
         for name in _THE_PROGRAMS:
-            if name in seen:
+            if name in seen and name != "metrics":
                 raise TargetSpecError(
                     f"{name}= is given beside command=, which starts a program that kvbench does not know",
                     "say it in the command, in the program's own words",
@@ -460,6 +467,7 @@ _PARSERS: dict[str, _Parser] = {
     "command": _shell_text("command"),
     "build": _shell_text("build"),
     "commit": _text("commit"),
+    "metrics": lambda spec, value: replace(spec, metrics=(*spec.metrics, parse_metrics_url(value))),
     "store": _store,
     "config": _path("config"),
     "user": _text("user"),

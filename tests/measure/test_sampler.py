@@ -158,7 +158,7 @@ def test_a_member_that_hangs_or_fails_delays_nobody() -> None:
             release.wait(30)
         raise ConnectionResetError("no such server")
 
-    sampler = Sampler([Member("hangs"), Member("fails")], 0.01, rows.append, counters)
+    sampler = Sampler([Member("hangs", os.getpid()), Member("fails")], 0.01, rows.append, counters)
     sampler.start()
     wait_until(lambda: len(of(rows, "hangs")) >= 10)
     release.set()

@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from kvbench.ops.usage import Usage
 from kvbench.report import series
 from kvbench.report.axes import LINEAR, TIME, Axis
 from kvbench.report.charts.elements import MIB, legend, of_runs, phase_spans, room_from_zero, trace, unnamed
@@ -20,9 +21,11 @@ def resources(view: ReportView) -> Figure | None:
     spans = unnamed((*phase_spans(view), *spans_of(view)))
     reads = {
         "resident memory (MiB)": (MIB, lambda run: series.level(run, series.servers_of(run), "rss_bytes")),
-        "CPU (cores)": (1.0, lambda run: series.rate(run, series.servers_of(run), CPU)),
+        "CPU (cores)": (1.0, _server_cores),
         "written to disk (MiB/s)": (MIB, lambda run: series.rate(run, series.servers_of(run), ["write_bytes"])),
         "data folder (MiB)": (MIB, lambda run: series.level(run, series.servers_of(run), "data_bytes")),
+        "database (MiB)": (MIB, lambda run: series.level(run, series.servers_of(run), Usage.DATABASE_BYTES)),
+        "time in fsync (s/s)": (1.0, lambda run: series.rate(run, series.servers_of(run), [Usage.FSYNC_S])),
     }
     panels = []
     for title, (scale, read) in reads.items():
@@ -42,6 +45,11 @@ def resources(view: ReportView) -> Figure | None:
         (*legend(view), Entry(CLIENT, "kvbench, the client", CLIENT_DASH)),
         columns=2,
     )
+
+
+def _server_cores(run: RunView) -> tuple[Floats, Floats]:
+    is_local = run.artifact.context.target.get("local", True)
+    return series.rate(run, series.servers_of(run), CPU if is_local else [Usage.CPU_S])
 
 
 def _client(view: ReportView) -> list[Trace]:
