@@ -99,7 +99,7 @@ class Naive(Leader):
         self.gone = max(0, self.gone - 1)
         if self.role == "LEADER":
             self.tick_leader()
-        elif self.elapsed >= self.timeout or waited == 1:
+        elif self.elapsed >= self.patience() or waited == 1:
             self.elapsed = 0
             self.campaign()
         elif self.role != "FOLLOWER" and self.elapsed % self.options["heartbeat_ticks"] == 0:
@@ -109,9 +109,20 @@ class Naive(Leader):
     def hung_up(self, place: int) -> int:
         """The leader's process is gone: followers campaign one after the other, in the order behind it."""
         if self.role == "FOLLOWER" and self.leader == place:
-            behind = [(place + step) % self.members for step in range(1, self.members)]
-            self.gone = 2 + behind.index(self.me) * self.options["heartbeat_ticks"]
+            self.gone = self.turn_ticks()
         return 0
+
+    def turn_ticks(self) -> int:
+        """Two ticks, and a heartbeat for each follower between the leader and this one."""
+        behind = [(self.leader + step) % self.members for step in range(1, self.members)]
+        return 2 + behind.index(self.me) * self.options["heartbeat_ticks"]
+
+    def patience(self) -> int:
+        """The followers of a silent leader campaign in turn, everybody else after a random time."""
+        ticks = self.options["election_ticks"]
+        if self.role == "FOLLOWER" and self.leader != NOBODY:
+            return min(ticks + self.turn_ticks(), 2 * ticks)
+        return self.timeout
 
     def tick_leader(self) -> None:
         """Heartbeats, the check of the quorum (thesis, section 6.2), the end of a transfer (section 3.10)."""

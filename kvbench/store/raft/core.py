@@ -270,6 +270,9 @@ def tick(raft: Raft) -> None:
         return
     state["election_elapsed"] += 1
     is_due = state["election_elapsed"] >= state["timeout_ticks"]
+    if state["role"] == FOLLOWER and state["leader"] != NONE:
+        # The first attempt is made in turn: with random timeouts it would take up to twice as long.
+        is_due = state["election_elapsed"] >= state["election_ticks"] + min(turn_ticks(raft), state["election_ticks"])
     if state["gone_ticks"] > 0:
         state["gone_ticks"] -= 1
         is_due = is_due or state["gone_ticks"] == 0
@@ -291,8 +294,15 @@ def hung_up(raft: Raft, place: int) -> None:
     """
     state = raft.state[0]
     if state["role"] == FOLLOWER and state["leader"] == place:
-        turn = (int(state["member"]) - place - 1) % int(state["members"])
-        state["gone_ticks"] = GONE_TICKS + turn * int(state["heartbeat_ticks"])
+        state["gone_ticks"] = turn_ticks(raft)
+
+
+@kernel
+def turn_ticks(raft: Raft) -> int:
+    """How long a follower that has lost its leader waits for its turn to campaign."""
+    state = raft.state[0]
+    turn = (int(state["member"]) - int(state["leader"]) - 1) % int(state["members"])
+    return GONE_TICKS + turn * int(state["heartbeat_ticks"])
 
 
 @kernel
