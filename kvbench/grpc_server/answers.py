@@ -11,7 +11,6 @@ from kvbench.grpc_server.grpc_records import (
     CALL_BITS,
     DURATION_BOUNDS_NS,
     DURATIONS,
-    POOL_AT,
     STATUSES,
     TX_RESPONSES_MAX,
     UNSENT,
@@ -19,7 +18,9 @@ from kvbench.grpc_server.grpc_records import (
     Connections,
 )
 from kvbench.jit import kernel
+from kvbench.jit.records import Buffer
 from kvbench.ops import store_errors as statuses
+from kvbench.rt import libc
 from kvbench.rt.buffer import copy
 from kvbench.wire import grpc, grpc_pool, hpack, http2_frames
 from kvbench.wire.http2_records import (
@@ -94,6 +95,8 @@ def new_call(connections: Connections, position: int, stream: int, method: int) 
     call["needs_leader"] = 0
     call["begun_ns"] = state["now_ns"]
     call["kept_at"] = -1
+    call["user"] = 0
+    call["token_bytes"] = 0
     connections.started[method] += 1
     if connections.links[position]["calls"] == 0:
         idle.leave(connections, position)
@@ -116,14 +119,14 @@ def count_call(connections: Connections, call: Call, status: int) -> None:
 
 
 @kernel
-def keep_request(connections: Connections, number: int, at: int, size: int) -> None:
+def keep_request(connections: Connections, number: int, source: Buffer, at: int, size: int) -> None:
     """Keep a copy of a call's request of ``size`` bytes, where there is room for it: it may have to be offered again.
 
     It does not count as held by the connection: the store bounds how much of this there is.
     """
     buffer = grpc_pool.take(connections.state[0]["pool"], connections.arena, size)
     if buffer >= 0:
-        copy(connections.arena, buffer, connections.arena, at, size)
+        copy(connections.arena, buffer, source, at, size)
         connections.calls[number]["kept_at"] = buffer
         connections.calls[number]["kept_bytes"] = size
 
@@ -178,7 +181,11 @@ def forget_owed(connections: Connections, number: int) -> None:
     if link["owed_last"] == number:
         link["owed_last"] = before
     link["held_bytes"] -= call["owed_room"]
-    grpc_pool.give(connections.state[0]["pool"], connections.arena, int(call["owed_at"]), int(call["owed_room"]))
+    if connections.state[0]["large_call"] == number:
+        connections.state[0]["large_call"] = -1
+        libc.madvise(libc.address(connections.arena, int(call["owed_at"])), int(call["owed_size"]), libc.MADV_DONTNEED)
+    else:
+        grpc_pool.give(connections.state[0]["pool"], connections.arena, int(call["owed_at"]), int(call["owed_room"]))
     call["owed_at"] = -1
     call["next"] = -1
 
@@ -295,7 +302,7 @@ def open_queued(connections: Connections, number: int, size: int, queued_bytes_m
 def is_scarce(connections: Connections) -> bool:
     """Whether the response being opened would wait in a pool of which half is in use: so that others find room yet."""
     state = connections.state[0]
-    return state["open_way"] != DIRECT and bool(2 * state["pool"]["held"] > len(connections.arena) - POOL_AT)
+    return state["open_way"] != DIRECT and bool(2 * state["pool"]["held"] > sockets.pool_bytes(connections))
 
 
 @kernel
@@ -331,6 +338,16 @@ def close_response(connections: Connections, number: int, size: int, last: bool)
     h2["streams"][http2_frames.find_place(h2, stream)]["send_window"] -= whole
     if last:
         write_trailers(connections, number)
+
+
+@kernel
+def close_large_response(connections: Connections, number: int, size: int) -> None:
+    """A call's only message, of ``size`` bytes, is in the large buffer after room for its prefix: send it."""
+    state = connections.state[0]
+    state["large_call"] = number
+    grpc.write_prefix(connections.arena, int(state["large_at"]), size)
+    owe(connections, number, int(state["large_at"]), 0, size + grpc.PREFIX_BYTES, True)
+    sockets.mark_dirty(connections, int(connections.calls[number]["link"]))
 
 
 @kernel

@@ -29,6 +29,9 @@ TX_BYTES_MAX = 1 << 17
 """Most unsent bytes of a connection. Responses leave the upper half to control frames and trailers."""
 TX_RESPONSES_MAX = 1 << 16
 BLOCK_BYTES_MAX = 64
+TOKEN_BYTES_MAX = 40
+NAME_BYTES_MAX = 256
+"""Room for the common name of a certificate: 64 characters of UTF-8."""
 TEXT_BYTES_MAX = 1024
 """Longest text of a refusal."""
 STATUSES = grpc.STATUS_MAX + 1
@@ -137,6 +140,8 @@ class Link(TypedDict):
     broken: Int64  # not 0: an EndError, with which it is to be dropped
     bytes_received: Int64
     bytes_sent: Int64
+    name_bytes: Int64  # length of the common name in its verified client certificate; 0: none
+    name: Annotated[Buffer, np.uint8, NAME_BYTES_MAX]
 
 
 class Call(grpc.Assembly):
@@ -164,6 +169,9 @@ class Call(grpc.Assembly):
     begun_ns: Int64
     kept_at: Int64  # its request, in the pool, where it may have to be offered again; -1: not kept
     kept_bytes: Int64
+    user: Int64  # who is calling, as the store determined; 0: not known
+    token_bytes: Int64  # length of the token in its metadata, of which TOKEN_BYTES_MAX are kept; 0: none
+    token: Annotated[Buffer, np.uint8, TOKEN_BYTES_MAX]
 
 
 class SharedState(TypedDict):
@@ -201,6 +209,10 @@ class SharedState(TypedDict):
     open_room: Int64
     open_way: Int64
     now_ns: Int64  # when this turn of the user's loop began
+    # the buffer for one response that is too large for the pool
+    large_at: Int64
+    large_room: Int64
+    large_call: Int64  # the call whose response it holds; -1: it is free
     # counters
     http_asked: Int64  # HTTP/1.1 requests passed on
     links_open: Int64
@@ -265,12 +277,13 @@ def new_connections(
     held_bytes_max: int = 128 << 20,
     streams: int = 1024,
     places_kept: int = 0,
+    large_bytes: int = 0,
 ) -> Connections:
     """State for so many connections and calls at a time. Memory is address space until it is used.
 
     ``message_bytes_max``: largest request; ``held_bytes_max``: what the calls of one connection may hold of the arena;
     ``streams``: a power of two, twice as many as a peer may have on one connection; ``places_kept``: for so many more
-    connections, of other members.
+    connections, of other members; ``large_bytes``: room for one response outside the pool, in whole pages.
     """
     places = connections + places_kept
     state = new_table(SharedState, 1)
@@ -281,7 +294,8 @@ def new_connections(
         state[name][0, : len(block)] = np.frombuffer(block, np.uint8)
     marks_bytes = (arena_bytes >> grpc_pool.SMALLEST_BITS) + 4095 & ~4095
     state["pool"]["marks"] = POOL_AT
-    state["pool"]["base"] = state["pool"]["front"] = POOL_AT + marks_bytes
+    state["pool"]["base"] = state["pool"]["front"] = POOL_AT + marks_bytes + large_bytes
+    state["large_at"], state["large_room"] = POOL_AT + marks_bytes, large_bytes
     state["pool"]["lists"] = -1
     state["pool"]["message_bytes_max"] = message_bytes_max
     state["held_bytes_max"] = held_bytes_max
@@ -290,14 +304,14 @@ def new_connections(
     state["stall_ns"] = 30_000_000_000
     state["resets_max"] = 5_000
     state["idle_frames_max"] = 50_000
-    for name in ("link_free", "call_free", "idle_first", "idle_last", "part_call"):
+    for name in ("link_free", "call_free", "idle_first", "idle_last", "part_call", "large_call"):
         state[name] = -1
     return Connections(
         links=reserve_table(Link, places),
         http2=reserve_table(http2_records.Http2, places),
         calls=reserve_table(Call, calls),
         state=state,
-        arena=reserve(POOL_AT + marks_bytes + arena_bytes),
+        arena=reserve(POOL_AT + marks_bytes + large_bytes + arena_bytes),
         started=np.zeros(METHODS_COUNTED, np.int64),
         handled=np.zeros(METHODS_COUNTED * STATUSES, np.int64),
         durations=np.zeros(METHODS_COUNTED * DURATIONS, np.int64),

@@ -110,6 +110,7 @@ def open_link(connections: Connections, position: int, fd: int, now: int) -> Non
     link["broken"] = 0
     link["bytes_received"] = 0
     link["bytes_sent"] = 0
+    link["name_bytes"] = 0
     state = connections.state[0]
     state["links_open"] += 1
     state["accepted"] += 1
@@ -136,6 +137,12 @@ def wanted(link: Link) -> int:
 
 
 @kernel
+def pool_bytes(connections: Connections) -> int:
+    """The capacity of the pool."""
+    return len(connections.arena) - int(connections.state[0]["pool"]["base"])
+
+
+@kernel
 def may_hold(connections: Connections, position: int, more: int) -> bool:
     """Whether a connection's calls may hold ``more`` bytes of the pool.
 
@@ -143,7 +150,7 @@ def may_hold(connections: Connections, position: int, more: int) -> bool:
     there is something left for a connection that holds little.
     """
     pool, state = connections.state[0]["pool"], connections.state[0]
-    size = len(connections.arena) - int(pool["base"])
+    size = pool_bytes(connections)
     held = int(connections.links[position]["held_bytes"]) + more
     if held > state["held_bytes_max"]:
         return False

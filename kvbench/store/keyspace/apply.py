@@ -1,10 +1,12 @@
 """Entries of the log, one after the other: the same bytes in the same order make the same state on every member."""
 
+import numpy as np
+
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.ops import entries
 from kvbench.ops.store_errors import StoreError
-from kvbench.store.keyspace import changes, requests, writes
+from kvbench.store.keyspace import auth_table, changes, permissions, requests, writes
 from kvbench.store.keyspace.alarms import CORRUPT, NOSPACE, alarm, has_alarm
 from kvbench.store.keyspace.compaction import compact
 from kvbench.store.keyspace.execution import execute
@@ -16,6 +18,8 @@ IS_CORRUPT = int(StoreError.CORRUPT)
 NO_SPACE = int(StoreError.NO_SPACE)
 RESPONSE_TOO_LARGE = int(StoreError.RESPONSE_TOO_LARGE)
 UNIMPLEMENTED = int(StoreError.UNIMPLEMENTED)
+ENTRY_METHODS = np.array([etcd_methods.Method.__members__.get(kind.name, NONE) for kind in entries.EntryKind], np.int64)
+"""By EntryKind: the method whose request the entry holds, or NONE."""
 
 
 @kernel
@@ -39,10 +43,18 @@ def apply(store: Store, index: int, buf: Buffer, at: int, end: int, out: Buffer,
 def _apply_kind(store: Store, kind: int, buf: Buffer, at: int, end: int, out: Buffer, to: int, limit: int) -> int:
     """Apply the request behind the prefix at ``at``. Returns the response's end or a negative code."""
     start = at + entries.PREFIX_BYTES
+    if kind == entries.AUTH:  # Even during an alarm: it takes a login to clear one.
+        code = auth_table.replace(store, buf, start, end)
+        return code if code < 0 else to
     if has_alarm(store, CORRUPT) and kind != entries.ALARM and kind != entries.NOOP:
         return IS_CORRUPT
     if has_alarm(store, NOSPACE) and _needs_space(store, kind, buf, start, end):
         return NO_SPACE
+    # Entries without a request number are a member's own: lease expiry and alarms.
+    if auth_table.is_enabled(store) and entries.PUT <= kind <= entries.ALARM and entries.request_of(buf, at) >= 0:
+        code = permissions.authorize(store, entries.user_of(buf, at), int(ENTRY_METHODS[kind]), buf, start, end)
+        if code < 0:
+            return code
     if kind == entries.PUT:
         code = writes.check_put(store, buf, start, end)
         return code if code < 0 else writes.put(store, buf, out, to, limit, False)

@@ -178,6 +178,7 @@ class WatchStream(TypedDict):
 
     used: Int64
     handle: Int64  # the server's name of the call
+    user: Int64  # id of the caller, set by the server
     first: Int64  # watcher, NONE: none
     next_id: Int64
     waiting: Int64  # watchers that a progress answer waits for
@@ -232,6 +233,8 @@ class Alarm(TypedDict):
 
 
 ALARMS_MAX = 16
+AUTH_BYTES_MAX = 1 << 20
+"""Size limit of the table of users and roles."""
 
 
 class StoreState(TypedDict):
@@ -255,6 +258,11 @@ class StoreState(TypedDict):
     flight_bytes: Int64  # set by the member: of the log, proposed but not applied yet, at most
     value_bytes_max: Int64  # no value is larger, nor one proposed here
     header_bytes: Int64  # length of ``header``
+    # Users and roles (``auth_table``).
+    auth_enabled: Int64
+    auth_version: Int64
+    auth_bytes: Int64
+    auth_copy_bytes: Int64
     # The entry being applied.
     now: Int64  # revision of what reads see: one more than ``revision`` once a transaction changed anything
     changes: Int64
@@ -368,6 +376,10 @@ class Store(NamedTuple):
     """Id and ttl of each lease when a snapshot began."""
     alarm_copy: Table[Alarm]
     """ALARMS_MAX rows when a snapshot began."""
+    auth: Buffer
+    """The table of users and roles."""
+    auth_copy: Buffer
+    """The table of the snapshot that is being written or loaded."""
     query: Table[Query]
     """One row"""
     ops: Table[TxnOp]
@@ -423,6 +435,8 @@ def new_store(
         alarms=new_table(Alarm, ALARMS_MAX),
         lease_copy=reserve(np.int64, 2 * _power_of_two(leases_max)),
         alarm_copy=new_table(Alarm, ALARMS_MAX),
+        auth=reserve(np.uint8, AUTH_BYTES_MAX),
+        auth_copy=reserve(np.uint8, AUTH_BYTES_MAX),
         query=new_table(Query, 1),
         ops=reserve_table(TxnOp, operations_max),
         found=reserve(np.uint32, 2 * max(keys_max, arena_bytes // KEY_BYTES_MIN)),
@@ -453,7 +467,7 @@ def lease_bucket(store: Store, lease_id: int) -> int:
 
 @kernel
 def reset(store: Store) -> None:
-    """Forget all data: no keys, no history, no leases, no alarms. Streams and watchers stay."""
+    """Forget all data: no keys, no history, no leases, no alarms. Streams, watchers and users stay."""
     state, space = store.state[0], store.spaces[0]
     state["revision"] = 1
     state["now"] = 1

@@ -1,11 +1,11 @@
 """The state as bytes, made piece by piece while entries go on being applied.
 
 What is dumped is the state at ``snapshot_begin``: versions and history up to then stay, since compaction frees nothing
-meanwhile; leases and alarms, which have no versions, are copied at once.
+meanwhile; leases, alarms and users, which have no versions, are copied at once.
 
 A dump is a head, then records, each a byte (what it is, and flags) and numbers as varints:
 
-- LEASE: id, ttl. ALARM: member, kind.
+- LEASE: id, ttl. ALARM: member, kind. AUTH: the next 16 bytes of the table of users and roles, as two numbers.
 - BASE, in order of keys: the version that a key had at the compacted revision, if no change at or above it is in
   history, or a later one: lengths of key and value, mod revision, if COUNTED create revision and version number, if
   LEASED the lease's id; then key and value.
@@ -17,8 +17,8 @@ Keys and values may be cut anywhere between two pieces, the rest of a record may
 
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
-from kvbench.rt.buffer import copy, store_le64
-from kvbench.store.keyspace import history, tree
+from kvbench.rt.buffer import copy, load_le64, store_le64
+from kvbench.store.keyspace import auth_table, history, tree
 from kvbench.store.keyspace.keyspace_records import ALARMS_MAX, NO_ROOM, Store, StoreState
 from kvbench.store.keyspace.layout import (
     COUNTED,
@@ -43,11 +43,11 @@ MAGIC = 0x31454746534B564B
 """In the first 8 bytes of a dump; its last digit is the format's number."""
 HEAD_BYTES = 48
 RECORD_HEAD_BYTES_MAX = 64
-PADDING, LEASE, ALARM, BASE, CHANGE, DELETION, END = 0, 1, 2, 3, 4, 5, 6
+PADDING, LEASE, ALARM, BASE, CHANGE, DELETION, END, AUTH = 0, 1, 2, 3, 4, 5, 6, 7
 """Kinds of record, in the low 4 bits of its first byte."""
 HAS_COUNTS, HAS_LEASE = 16, 32
 """Flags of BASE and CHANGE."""
-IDLE, HEAD, ALARMS, LEASES, KEYS, CHANGES, LAST, FINISHED = 0, 1, 2, 3, 4, 5, 6, 7
+IDLE, HEAD, USERS, ALARMS, LEASES, KEYS, CHANGES, LAST, FINISHED = range(9)
 """Phases of a snapshot."""
 STEPS_MAX = 4096
 """Keys and versions that one call looks at without writing anything."""
@@ -81,6 +81,8 @@ def snapshot_begin(store: Store) -> None:
     state["snapshot_leases"] = count
     for place in range(ALARMS_MAX):
         store.alarm_copy[place] = store.alarms[place]
+    state["auth_copy_bytes"] = state["auth_bytes"]
+    copy(store.auth_copy, 0, store.auth, 0, int(state["auth_bytes"]))
 
 
 @kernel
@@ -120,7 +122,7 @@ def snapshot_some(store: Store, out: Buffer, to: int, limit: int) -> int:
 
 @kernel
 def _write_small(store: Store, out: Buffer, to: int) -> int:
-    """Write the head, an alarm, a lease or the end, whatever comes next."""
+    """Write the head, a piece of the users, an alarm, a lease or the end, whatever comes next."""
     state = store.state[0]
     phase, number = int(state["snapshot_phase"]), int(state["snapshot_next"])
     state["snapshot_next"] = number + 1
@@ -131,8 +133,16 @@ def _write_small(store: Store, out: Buffer, to: int) -> int:
         store_le64(out, to + 24, int(state["snapshot_index"]))
         store_le64(out, to + 32, int(state["snapshot_leases"]))
         store_le64(out, to + 40, int(state["snapshot_end"]) - int(state["snapshot_start"]))
-        _next_phase(state, ALARMS)
+        _next_phase(state, USERS)
         return to + HEAD_BYTES
+    if phase == USERS:
+        at = number * auth_table.ALIGNMENT
+        if at == state["auth_copy_bytes"]:
+            _next_phase(state, ALARMS)
+            return to
+        to = _begin_record(state, out, to, AUTH)
+        to = write_varint(out, to, load_le64(store.auth_copy, at))
+        return write_varint(out, to, load_le64(store.auth_copy, at + 8))
     if phase == ALARMS:
         if number == ALARMS_MAX:
             _next_phase(state, LEASES)

@@ -2,8 +2,8 @@
 
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
-from kvbench.rt.buffer import copy, load_le64
-from kvbench.store.keyspace import changes, key_hash, tree, watchers
+from kvbench.rt.buffer import copy, load_le64, store_le64
+from kvbench.store.keyspace import auth_table, changes, key_hash, tree, watchers
 from kvbench.store.keyspace.alarms import raise_alarm
 from kvbench.store.keyspace.arena import allocate, allocate_far, release
 from kvbench.store.keyspace.attachments import find_lease
@@ -24,6 +24,7 @@ from kvbench.store.keyspace.layout import (
 from kvbench.store.keyspace.leases import add_lease
 from kvbench.store.keyspace.snapshot import (
     ALARM,
+    AUTH,
     BASE,
     CHANGE,
     DELETION,
@@ -43,7 +44,10 @@ WANTS_HEAD, WANTS_RECORD, WANTS_KEY, WANTS_VALUE, COMPLETE = 0, 1, 2, 3, 4
 
 @kernel
 def load_begin(store: Store) -> None:
-    """Forget all data. Streams and watchers stay, and go on from where they are once the dump is loaded."""
+    """Forget all data. Streams and watchers stay, and go on from where they are once the dump is loaded.
+
+    The present users and roles stay in force until then.
+    """
     state = store.state[0]
     if state["loading"] == 0:
         watchers.note_progress(store)
@@ -52,6 +56,7 @@ def load_begin(store: Store) -> None:
     state["loaded"] = 0
     state["load_phase"] = WANTS_HEAD
     state["load_count"] = 0
+    state["auth_copy_bytes"] = 0
 
 
 @kernel
@@ -111,7 +116,7 @@ def _take_record(store: Store, buf: Buffer, at: int, end: int) -> int:
         count = 3 + (2 if flags & HAS_COUNTS else 0) + (1 if flags & HAS_LEASE else 0)
     elif kind == END:
         count = 1
-    if kind > END or flags & ~(HAS_COUNTS | HAS_LEASE) or (flags != 0 and count <= 3):
+    if kind > AUTH or flags & ~(HAS_COUNTS | HAS_LEASE) or (flags != 0 and count <= 3):
         return DAMAGED
     for i in range(count):
         numbers[i], at = read_varint(buf, at, end)
@@ -135,6 +140,14 @@ def _begin_record(store: Store, kind: int, flags: int) -> int:
         if numbers[0] == 0 or find_lease(store, numbers[0]) != NONE:
             return DAMAGED
         return OUT_OF_MEMORY if add_lease(store, numbers[0], numbers[1]) == NONE else 0
+    if kind == AUTH:
+        at = int(state["auth_copy_bytes"])
+        if at == len(store.auth_copy):
+            return DAMAGED
+        store_le64(store.auth_copy, at, int(numbers[0]))
+        store_le64(store.auth_copy, at + 8, int(numbers[1]))
+        state["auth_copy_bytes"] = at + auth_table.ALIGNMENT
+        return 0
     if kind == ALARM:
         if numbers[1] != 1 and numbers[1] != 2:
             return DAMAGED
@@ -264,6 +277,7 @@ def _finish(store: Store) -> int:
     state["revision"] = state["load_revision"]
     state["changes"] = 0
     state["cut_next"] = state["first"]
+    auth_table.install(store, store.auth_copy, 0, int(state["auth_copy_bytes"]))
     state["loaded"] = 1
     state["loading"] = 0
     watchers.look_again(store)

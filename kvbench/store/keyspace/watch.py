@@ -1,13 +1,16 @@
 """Watch calls: streams of watchers, and the requests that come on them: create, cancel, progress."""
 
+import numpy as np
+
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.ops import store_errors
 from kvbench.ops.store_errors import StoreError
-from kvbench.rt.buffer import compare
-from kvbench.store.keyspace import watch_subjects, watchers
+from kvbench.rt.buffer import compare, copy
+from kvbench.store.keyspace import auth_table, permissions, watch_subjects, watchers
 from kvbench.store.keyspace.key_values import write_header
 from kvbench.store.keyspace.keyspace_records import NO_ROOM, NONE, TABLE_FULL, Store, StoreState
+from kvbench.wire.etcd_methods import WATCH
 from kvbench.wire.protobuf import BYTES, VARINT, next_field, read_varint, write_length, write_varint_field
 
 BAD_REQUEST = int(StoreError.BAD_REQUEST)
@@ -25,6 +28,16 @@ WATCH_ID, CREATED, CANCELED, COMPACT_REVISION, CANCEL_REASON = 2, 3, 4, 5, 6
 ANY = -1
 """Watch id of answers that concern no watcher, or all of a stream."""
 
+_PREFIXES = {
+    StoreError.PERMISSION_DENIED: b"rpc error: code = PermissionDenied desc = ",
+    StoreError.USER_EMPTY: b"rpc error: code = InvalidArgument desc = ",
+    StoreError.INVALID_AUTH_TOKEN: b"rpc error: code = Unauthenticated desc = ",
+}
+"""etcd puts the gRPC status in front of these cancel reasons, and clients match on the whole text."""
+_PREFIXED_ERRORS = np.array(list(_PREFIXES), np.int64)
+_PREFIX_TEXT = np.frombuffer(b"".join(_PREFIXES.values()), np.uint8)
+_PREFIX_AT = np.cumsum([0, *map(len, _PREFIXES.values())])
+
 
 @kernel
 def open_stream(store: Store, handle: int) -> int:
@@ -41,6 +54,7 @@ def open_stream(store: Store, handle: int) -> int:
     record = streams[stream]
     record["used"] = 1
     record["handle"] = handle
+    record["user"] = auth_table.ANONYMOUS
     record["first"] = NONE
     record["next_id"] = 0
     record["waiting"] = 0
@@ -130,6 +144,10 @@ def _create(store: Store, stream: int, buf: Buffer, at: int, end: int, out: Buff
     start_revision, watch_id = fields[3], fields[7]
     if start_revision < 0:
         return _refuse(store, COMPACTED, out, to)
+    if auth_table.is_enabled(store):
+        code = permissions.authorize(store, int(owner["user"]), WATCH, buf, at, end)
+        if code < 0:
+            return _refuse(store, code, out, to)
     key_bytes, end_at, end_bytes = fields[11] - fields[10], fields[12], fields[13] - fields[12]
     from_key = end_bytes == 1 and buf[end_at] == 0
     if end_bytes > 0 and not from_key and compare(buf, fields[10], key_bytes, buf, end_at, end_bytes) >= 0:
@@ -194,8 +212,13 @@ def _refuse(store: Store, error: int, out: Buffer, to: int) -> int:
     to = write_varint_field(out, to, WATCH_ID, ANY)
     to = write_varint_field(out, to, CREATED, 1)
     to = write_varint_field(out, to, CANCELED, 1)
-    to = write_length(out, to, CANCEL_REASON, store_errors.text_bytes(error))
-    return store_errors.write_text(out, to, error)
+    at, size = 0, 0
+    for i in range(len(_PREFIXED_ERRORS)):
+        if _PREFIXED_ERRORS[i] == error:
+            at, size = int(_PREFIX_AT[i]), int(_PREFIX_AT[i + 1] - _PREFIX_AT[i])
+    to = write_length(out, to, CANCEL_REASON, size + store_errors.text_bytes(error))
+    copy(out, to, _PREFIX_TEXT, at, size)
+    return store_errors.write_text(out, to + size, error)
 
 
 @kernel

@@ -10,6 +10,8 @@ from kvbench.store.log.damage import Damage
 from kvbench.store.log.log_records import FORMAT, LogDamage
 
 MAGIC = b"kvbench\n"
+AUTH_FORMAT = 2
+"""Format of a folder whose log or snapshot may hold users and roles. The identity itself is laid out as in FORMAT."""
 MEMBERS_MAX = 5
 IDENTITY_BYTES = 512
 _HEAD = struct.Struct("<8sII")
@@ -30,12 +32,12 @@ class Identity:
     """Ids of all members."""
 
 
-def pack_identity(identity: Identity) -> bytes:
+def pack_identity(identity: Identity, version: int = FORMAT) -> bytes:
     """The file's IDENTITY_BYTES."""
     ids = identity.members + (0,) * (MEMBERS_MAX - len(identity.members))
     body = _BODY.pack(identity.cluster, identity.member, identity.position, len(identity.members), *ids)
     body += bytes(IDENTITY_BYTES - _HEAD.size - len(body))
-    return _HEAD.pack(MAGIC, FORMAT, _checksum(body)) + body
+    return _HEAD.pack(MAGIC, version, _checksum(body)) + body
 
 
 def unpack_identity(data: bytes) -> Identity:
@@ -45,11 +47,11 @@ def unpack_identity(data: bytes) -> Identity:
     magic, version, checksum = _HEAD.unpack_from(data)
     if magic != MAGIC:
         raise Damage("identity", 0, 0, LogDamage.BAD_HEADER)
-    if version > FORMAT:
+    if version > AUTH_FORMAT:
         raise Damage("identity", 0, 8, LogDamage.NEWER_FORMAT)
     if len(data) != IDENTITY_BYTES:
         raise Damage("identity", 0, len(data), LogDamage.BAD_LENGTH)
-    if version != FORMAT or checksum != _checksum(data[_HEAD.size :]):
+    if version < FORMAT or checksum != _checksum(data[_HEAD.size :]):
         raise Damage("identity", 0, 0, LogDamage.BAD_HEADER)
     cluster, member, position, count, *ids = _BODY.unpack_from(data, _HEAD.size)
     return Identity(cluster, member, position, tuple(ids[:count]))

@@ -33,3 +33,5 @@ TOO_MANY_TERMS = int(MemberError.TOO_MANY_TERMS)
 
 BUSY = 1
 """Nothing was taken; try again later."""
+LARGE = 2
+"""Code of a reply that holds a Range request instead of its response, which is too large: see ``reads.read_large``."""

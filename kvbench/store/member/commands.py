@@ -1,17 +1,22 @@
 """Commands from Python: handing leadership over, hashing, snapshots on demand, and stopping."""
 
 from kvbench.jit import kernel
+from kvbench.ops.entries import AUTH
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import hash_kv
+from kvbench.store.keyspace.auth_table import ANONYMOUS
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.log_writes import acknowledged
 from kvbench.store.member.member_records import CommandKind, OwnStage
-from kvbench.store.member.pending import owed, reply
+from kvbench.store.member.pending import may_owe_more, owed, reply
+from kvbench.store.member.reads import enqueue
+from kvbench.store.member.requests import offer_write
 from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER, NONE
 
 TRANSFER, HASH_KV, SNAPSHOT, STOP = (int(kind) for kind in list(CommandKind)[:4])
+READ_AUTH, WRITE_AUTH = int(CommandKind.READ_AUTH), int(CommandKind.WRITE_AUTH)
 NO_OWN = int(OwnStage.IDLE)
 NOT_LEADER, BAD_TRANSFEREE = int(StoreError.NOT_LEADER), int(StoreError.BAD_LEADER_TRANSFEREE)
 STOPPED, TIMEOUT, NO_SPACE = int(StoreError.STOPPED), int(StoreError.TIMEOUT), int(StoreError.NO_SPACE)
@@ -28,6 +33,8 @@ def command(member: MemberState, now: int, kind: int, a: int, handle: int) -> in
     state = member.state[0]
     if state["failed"] != 0:
         return STOPPED
+    if kind == READ_AUTH or kind == WRITE_AUTH:
+        return access_auth(member, now, kind, a, handle)
     slot = 0
     while slot < len(member.commands) and member.commands[slot]["kind"] != 0:
         slot += 1
@@ -46,6 +53,18 @@ def command(member: MemberState, now: int, kind: int, a: int, handle: int) -> in
     entry["index"] = state["applied"]
     entry["deadline_ns"] = now + int(state["request_timeout_ns"])
     return 0
+
+
+@kernel
+def access_auth(member: MemberState, now: int, kind: int, size: int, handle: int) -> int:
+    """READ_AUTH and WRITE_AUTH take the same path as a client's read and write. Returns as ``command``."""
+    if member.state[0]["stopping"] != 0:
+        return STOPPED
+    if member.state[0]["loading"] != 0 or not may_owe_more(member):
+        return BUSY
+    if kind == READ_AUTH:
+        return enqueue(member, now, handle, -kind, ANONYMOUS, member.auth_exchange, 0, 0)
+    return offer_write(member, now, handle, -kind, AUTH, member.auth_exchange, 0, size)
 
 
 @kernel

@@ -5,18 +5,19 @@ So a member is compiled once, whoever runs it, and its runners without it.
 
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
+from kvbench.ops.entries import USER_SHIFT
 from kvbench.store.member.state import MemberState
 from kvbench.store.member.step import Call, call
 
 OFFER, DELIVER, WRITTEN, TICK = int(Call.OFFER), int(Call.DELIVER), int(Call.WRITTEN), int(Call.TICK)
 ADVANCE, CONNECTED, DISCONNECTED = int(Call.ADVANCE), int(Call.CONNECTED), int(Call.DISCONNECTED)
-COMMAND = int(Call.COMMAND)
+COMMAND, READ_LARGE = int(Call.COMMAND), int(Call.READ_LARGE)
 
 
 @kernel
-def offer(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
+def offer(member: MemberState, now: int, handle: int, method: int, user: int, buf: Buffer, at: int, end: int) -> int:
     """See ``step.offer``."""
-    return call(member, now, OFFER, handle, method, buf, at, end)
+    return call(member, now, OFFER, handle, method | user << USER_SHIFT, buf, at, end)
 
 
 @kernel
@@ -59,3 +60,9 @@ def disconnected(member: MemberState, now: int, peer: int) -> None:
 def command(member: MemberState, now: int, kind: int, a: int, handle: int) -> int:
     """See ``step.command``."""
     return call(member, now, COMMAND, handle, kind, member.scratch, a, 0)
+
+
+@kernel
+def read_large(member: MemberState, buf: Buffer, at: int, end: int, to: int, limit: int) -> int:
+    """See ``reads.read_large``."""
+    return call(member, 0, READ_LARGE, to, limit, buf, at, end)

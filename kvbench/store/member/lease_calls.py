@@ -4,6 +4,7 @@ from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import leases
+from kvbench.store.keyspace.auth_table import ANONYMOUS
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.outbox import queued, room
@@ -33,7 +34,7 @@ def wants_keys(buf: Buffer, at: int, end: int) -> int:
 @kernel
 def read_lease(member: MemberState, now: int, handle: int, method: int, lease_id: int, keys: int) -> int:
     """A question about a lease becomes a read at this member. Returns its place among the reads, or -1: not now."""
-    if enqueue(member, now, handle, method, member.scratch, 0, 0) != 0:
+    if enqueue(member, now, handle, method, ANONYMOUS, member.scratch, 0, 0) != 0:
         return -1
     place = (int(member.state[0]["read_tail"]) - 1) % len(member.reads)
     member.reads[place]["lease_id"] = lease_id

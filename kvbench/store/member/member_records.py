@@ -119,6 +119,10 @@ class CommandKind(IntEnum):
     """Take no more writes, note what was acknowledged, hand leadership over: answered when the member may end."""
     DEFRAGMENT = 5
     """Give unused memory back to the system; done by the runner, whose memory it is."""
+    READ_AUTH = 6
+    """Copy the table of users and roles to ``member.auth_exchange``, as a linearizable read: its length."""
+    WRITE_AUTH = 7
+    """Propose the first ``a`` bytes of ``member.auth_exchange`` as the next version of that table."""
 
 
 class Command(TypedDict):
@@ -153,6 +157,7 @@ class WaitingRead(TypedDict):
 
     handle: Int64
     method: Int64
+    user: Int64  # id of the caller
     at: Int64  # the request's bytes in ``member.read_bytes``
     bytes: Int64
     bytes_end: Int64  # position behind them
@@ -269,6 +274,7 @@ class NodeState(TypedDict):
     boot: Int64
     member_ids: Annotated[Numbers, np.int64, MEMBERS_MAX]
     fsync: Int64
+    auth_required: Int64  # 1: clients are served only while authentication is enabled
     # limits
     request_bytes_max: Int64
     frame_bytes_max: Int64  # that another member may send

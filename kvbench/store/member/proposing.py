@@ -1,13 +1,12 @@
 """Entries: a leader's proposals, and what other members forward to it."""
 
-import numpy as np
-
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
-from kvbench.ops.entries import ALARM, LEASE_GRANT, NO_ORIGIN, NOOP, PREFIX_BYTES, PUT, EntryKind
+from kvbench.ops.entries import ALARM, AUTH, KIND_MASK, NO_ORIGIN, NOOP, PREFIX_BYTES, PUT
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt import rng
 from kvbench.store.keyspace import leases, requests
+from kvbench.store.keyspace.apply import ENTRY_METHODS
 from kvbench.store.keyspace.changes import is_short, may_copy
 from kvbench.store.keyspace.requests import needs_space
 from kvbench.store.log import append as log_append
@@ -20,12 +19,9 @@ from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.store.raft.terms import size_between
 from kvbench.wire import etcd_methods, peer
-from kvbench.wire.etcd_methods import Method
 from kvbench.wire.protobuf import write_varint_field
 
 NO_SPACE, TOO_MANY_REQUESTS = int(StoreError.NO_SPACE), int(StoreError.TOO_MANY_REQUESTS)
-_METHOD = np.array([-1, *(int(Method[kind.name]) for kind in list(EntryKind)[1:-1])], np.int64)
-"""int64[EntryKind]: the method whose request it is."""
 ALARM_EVERY_NS = 1_000_000_000
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 """Actions of an AlarmRequest, and the kind of alarm."""
@@ -76,10 +72,11 @@ def propose(
     """A leader appends an entry. Returns its index, 0 when there is no room for it, or a negative code of ``raft``."""
     if not log_append.has_room(member.log, PREFIX_BYTES + size):
         return 0
-    if not count_copies(member, int(_METHOD[kind]), buf, at, size):
+    method = int(ENTRY_METHODS[kind & KIND_MASK])
+    if not count_copies(member, method, buf, at, size):
         return 0
     lease_id = 0
-    if kind == LEASE_GRANT and leases.lease_id_of(member.store, etcd_methods.LEASE_GRANT, buf, at, at + size) == 0:
+    if method == etcd_methods.LEASE_GRANT and leases.lease_id_of(member.store, method, buf, at, at + size) == 0:
         lease_id = choose_lease(member)
     index = core.propose(member.raft, PREFIX_BYTES + size)
     if index < 0:
@@ -105,7 +102,7 @@ def begin_term(member: MemberState, now: int) -> None:
 def submit(member: MemberState, now: int, kind: int, slot: int, buf: Buffer, at: int, size: int) -> int:
     """Have an entry made of a request of this member: the one at ``slot`` of ``pending``, or one that nobody awaits.
 
-    Returns 0, or BUSY: nothing was done.
+    ``kind`` includes the user (``entries.USER_SHIFT``). Returns 0, or BUSY: nothing was done.
     """
     state = member.state[0]
     raft = member.raft.state[0]
@@ -177,7 +174,7 @@ def on_forward(member: MemberState, now: int, sender: int, buf: Buffer, at: int,
     boot = peer.number(buf, at, peer.FORWARD_BOOT)
     request = peer.number(buf, at, peer.FORWARD_REQUEST)
     start = peer.bytes_at(at, peer.FORWARD_NUMBERS)
-    if kind < PUT or kind > ALARM or end - start > state["request_bytes_max"]:
+    if not PUT <= kind & KIND_MASK <= AUTH or kind >> 32 != 0 or end - start > state["request_bytes_max"]:
         return peer.BODY_SIZE
     if raft["role"] != LEADER or peer.number(buf, at, peer.FORWARD_TERM) != raft["term"]:
         # The sender will see by the next leader's first entry that this was not proposed, or that it was before.
@@ -187,7 +184,7 @@ def on_forward(member: MemberState, now: int, sender: int, buf: Buffer, at: int,
     if state["stopping"] != 0:
         refuse(member, sender, boot, request, TOO_MANY_REQUESTS)
         return 0
-    if is_full(member) and needs_space(member.store, int(_METHOD[kind]), buf, start, end):
+    if is_full(member) and needs_space(member.store, int(ENTRY_METHODS[kind & KIND_MASK]), buf, start, end):
         refuse(member, sender, boot, request, NO_SPACE)
         return 0
     index = propose(member, now, kind, sender, boot, request, buf, start, end - start)

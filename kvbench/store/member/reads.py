@@ -9,31 +9,34 @@ from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import copy
-from kvbench.store.keyspace import leases, reads
+from kvbench.store.keyspace import auth_table, leases, permissions, reads
 from kvbench.store.keyspace.keyspace_records import NO_ROOM
-from kvbench.store.member.codes import BUSY
+from kvbench.store.member.codes import BUSY, LARGE
 from kvbench.store.member.leases import SECOND_NS, is_due, renew, revoke, sort_by_deadline
-from kvbench.store.member.member_records import ASK, NO_MEMBER, WaitingRead
+from kvbench.store.member.member_records import ASK, NO_MEMBER, CommandKind, WaitingRead
 from kvbench.store.member.outbox import queued, room
 from kvbench.store.member.pending import FREE, await_lease, reply
 from kvbench.store.member.state import MemberState
 from kvbench.store.raft import core
 from kvbench.store.raft.raft_records import LEADER
 from kvbench.wire import peer
-from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME_TO_LIVE
+from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE
 from kvbench.wire.protobuf import write_varint_field
 
 LEADER_CHANGED, TIMEOUT = int(StoreError.LEADER_CHANGED), int(StoreError.TIMEOUT)
 RESPONSE_TOO_LARGE = int(StoreError.RESPONSE_TOO_LARGE)
+READ_AUTH = int(CommandKind.READ_AUTH)
 NO_LEASE = -1
 DONE, FULL, WAIT = 0, 1, 2
 """What became of a read: answered, no room for its answer now, it must wait."""
+LARGE_BYTES = 16 << 20
+"""A larger response to a Range is not buffered with the replies."""
 ANSWER_BYTES_MIN = 1024
 """Room that any small answer has."""
 
 
 @kernel
-def enqueue(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, size: int) -> int:
+def enqueue(member: MemberState, now: int, handle: int, method: int, user: int, buf: Buffer, at: int, size: int) -> int:
     """A read whose request is the ``size`` bytes at ``buf[at]``. Returns 0, or BUSY."""
     state = member.state[0]
     tail, total = int(state["read_tail"]), len(member.read_bytes)
@@ -51,6 +54,7 @@ def enqueue(member: MemberState, now: int, handle: int, method: int, buf: Buffer
     read = member.reads[tail % len(member.reads)]
     read["handle"] = handle
     read["method"] = method
+    read["user"] = user
     read["at"] = start % total
     read["bytes"] = size
     read["bytes_end"] = start + size
@@ -215,17 +219,56 @@ def answer(member: MemberState, now: int, read: WaitingRead) -> int:
     method = int(read["method"])
     if method == LEASE_KEEP_ALIVE or method == LEASE_TIME_TO_LIVE:
         return answer_lease(member, now, read)
+    if method == -READ_AUTH:
+        size = int(member.store.state[0]["auth_bytes"])
+        copy(member.auth_exchange, 0, member.store.auth, 0, size)
+        member.replies[member.state[0]["replies"]]["values"][0] = size
+        return finish(member, read, 0)
+    at = int(read["at"])
+    end = at + int(read["bytes"])
+    if auth_table.is_enabled(member.store):
+        code = permissions.authorize(member.store, int(read["user"]), method, member.read_bytes, at, end)
+        if code < 0:
+            return finish(member, read, code)
     to, limit = int(member.state[0]["reply_end"]), len(member.reply_bytes)
     if method == LEASE_LEASES:
         count = leases.list_slots(member.store)
         if member.raft.state[0]["role"] == LEADER:
             sort_by_deadline(member, count)
-        size = leases.lease_list(member.store, count, member.reply_bytes, to, limit)
+        return finish(member, read, leases.lease_list(member.store, count, member.reply_bytes, to, limit))
+    if not answer_keys(member, int(read["handle"]), method, member.read_bytes, at, end):
+        return FULL
+    member.statistics[0]["reads"] += 1
+    return DONE
+
+
+@kernel
+def answer_keys(member: MemberState, handle: int, method: int, buf: Buffer, at: int, end: int) -> bool:
+    """Reply to a Range or a read-only Txn from the current state. Returns False if there is no room for that now."""
+    to, limit = int(member.state[0]["reply_end"]), len(member.reply_bytes)
+    if method == RANGE:
+        limit = min(limit, to + LARGE_BYTES)
+    size = reads.read(member.store, method, buf, at, end, member.reply_bytes, to, limit)
+    if size != NO_ROOM:
+        reply(member, handle, method, min(size, 0), max(size, 0))
+    elif member.store.state[0]["wanted_bytes"] > LARGE_BYTES and end - at <= limit - to:
+        copy(member.reply_bytes, to, buf, at, end - at)
+        reply(member, handle, method, LARGE, end - at)
+    elif to == 0:
+        reply(member, handle, method, RESPONSE_TOO_LARGE, 0)
     else:
-        at = int(read["at"])
-        end = at + int(read["bytes"])
-        size = reads.read(member.store, method, member.read_bytes, at, end, member.reply_bytes, to, limit)
-    return finish(member, read, size)
+        return False
+    return True
+
+
+@kernel
+def read_large(member: MemberState, buf: Buffer, at: int, end: int, to: int, limit: int) -> int:
+    """Answer the request of a LARGE reply, ``buf[at:end]``, into ``buf[to:limit]``. Returns the size, or a StoreError.
+
+    The read is still linearizable: its read index was applied before that reply, and the client is still waiting.
+    """
+    size = reads.read(member.store, RANGE, buf, at, end, buf, to, limit)
+    return RESPONSE_TOO_LARGE if size == NO_ROOM else size
 
 
 @kernel
@@ -254,13 +297,8 @@ def serve(member: MemberState, now: int) -> int:
 @kernel
 def read_now(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
     """Answer a serializable read from what is here. Returns 0, or BUSY."""
-    to, limit = int(member.state[0]["reply_end"]), len(member.reply_bytes)
-    size = reads.read(member.store, method, buf, at, end, member.reply_bytes, to, limit)
-    if size == NO_ROOM:
-        if to > 0:
-            return BUSY
-        size = RESPONSE_TOO_LARGE
-    reply(member, handle, method, min(size, 0), max(size, 0))
+    if not answer_keys(member, handle, method, buf, at, end):
+        return BUSY
     member.statistics[0]["reads_serializable"] += 1
     return 0
 

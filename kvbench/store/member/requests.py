@@ -4,9 +4,9 @@ import numpy as np
 
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
-from kvbench.ops.entries import EntryKind
+from kvbench.ops.entries import USER_SHIFT, EntryKind
 from kvbench.ops.store_errors import StoreError
-from kvbench.store.keyspace import requests
+from kvbench.store.keyspace import auth_table, permissions, requests
 from kvbench.store.keyspace.changes import may_copy
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.lease_calls import offer_lease
@@ -14,7 +14,7 @@ from kvbench.store.member.pending import FREE, await_entry, give_back, may_owe_m
 from kvbench.store.member.proposing import ACTIVATE, is_full, raise_alarm, submit
 from kvbench.store.member.reads import ANSWER_BYTES_MIN, enqueue, read_now
 from kvbench.store.member.state import MemberState
-from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME_TO_LIVE, METHODS, Method
+from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME_TO_LIVE, Method
 
 NO_SPACE, REQUEST_TOO_LARGE = int(StoreError.NO_SPACE), int(StoreError.REQUEST_TOO_LARGE)
 STOPPED, UNIMPLEMENTED = int(StoreError.STOPPED), int(StoreError.UNIMPLEMENTED)
@@ -24,15 +24,7 @@ OVERHEAD_BYTES = 256
 """What a write may take beside its own bytes, as etcd reckons (server/storage/quota.go)."""
 NOSPACE_BIT = 1
 
-
-def _entry_kinds() -> np.ndarray:
-    kinds = np.full(METHODS, -1, np.int64)
-    for kind in list(EntryKind)[1:-1]:
-        kinds[Method[kind.name]] = kind
-    return kinds
-
-
-_ENTRY_KIND = _entry_kinds()
+_ENTRY_KIND = np.array([EntryKind.__members__.get(method.name, -1) for method in Method], np.int64)
 """int64[Method]: the kind of entry that a request becomes, -1: none."""
 
 
@@ -73,7 +65,19 @@ def offer_write(
 
 
 @kernel
-def admit(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
+def check_access(member: MemberState, user: int, method: int, kind: int, buf: Buffer, at: int, end: int) -> int:
+    """0, or the StoreError for a request that its user may not make.
+
+    Writes are authorized when they are applied, and linearizable reads when they are answered. That way a change of
+    permissions holds on every member once it is acknowledged, even on one that lags.
+    """
+    if kind == SERIALIZABLE or method == LEASE_KEEP_ALIVE or method == LEASE_TIME_TO_LIVE:
+        return permissions.authorize(member.store, user, method, buf, at, end)
+    return permissions.check_credentials(user)
+
+
+@kernel
+def admit(member: MemberState, now: int, handle: int, method: int, user: int, buf: Buffer, at: int, end: int) -> int:
     """A client's request. Returns 0: taken, a REPLY will come; BUSY: not now; or a StoreError."""
     state = member.state[0]
     if state["failed"] != 0 or state["stopping"] != 0:
@@ -85,18 +89,22 @@ def admit(member: MemberState, now: int, handle: int, method: int, buf: Buffer, 
         return BUSY
     if int(state["reply_end"]) + ANSWER_BYTES_MIN > len(member.reply_bytes):
         return BUSY
+    kind = requests.kind(member.store, method, buf, at, end)
+    if auth_table.is_enabled(member.store):
+        code = check_access(member, user, method, kind, buf, at, end)
+        if code < 0:
+            return code
     if method == LEASE_KEEP_ALIVE or method == LEASE_TIME_TO_LIVE:
         return offer_lease(member, now, handle, method, buf, at, end)
     if method == LEASE_LEASES:
-        return enqueue(member, now, handle, method, buf, at, 0)
-    kind = requests.kind(member.store, method, buf, at, end)
+        return enqueue(member, now, handle, method, user, buf, at, 0)
     if kind == SERIALIZABLE:
         return read_now(member, now, handle, method, buf, at, end)
     if kind != WRITE:
         if end - at > state["request_bytes_max"]:
             return REQUEST_TOO_LARGE
-        return enqueue(member, now, handle, method, buf, at, end - at)
+        return enqueue(member, now, handle, method, user, buf, at, end - at)
     entry = int(_ENTRY_KIND[method])
     if entry < 0:
         return UNIMPLEMENTED
-    return offer_write(member, now, handle, method, entry, buf, at, end)
+    return offer_write(member, now, handle, method, entry | user << USER_SHIFT, buf, at, end)

@@ -9,6 +9,7 @@ from enum import IntEnum
 
 from kvbench.jit import entry, kernel
 from kvbench.jit.records import Buffer
+from kvbench.ops.entries import KIND_MASK, USER_SHIFT
 from kvbench.store.keyspace import alarms
 from kvbench.store.keyspace.changes import is_short
 from kvbench.store.keyspace.compaction import compact_some
@@ -41,13 +42,13 @@ COMPACT_RECORDS = 256
 
 
 @kernel
-def offer(member: MemberState, now: int, handle: int, method: int, buf: Buffer, at: int, end: int) -> int:
-    """A client's request, a message of a method of ``wire.etcd_methods``.
+def offer(member: MemberState, now: int, handle: int, method: int, user: int, buf: Buffer, at: int, end: int) -> int:
+    """A client's request, a message of a method of ``wire.etcd_methods``, from the user with this id.
 
     Returns 0: taken, a REPLY with this handle will come, perhaps at once; 1: not now, nothing was taken; or a
     StoreError: refused, and certainly not done.
     """
-    code = admit(member, now, handle, method, buf, at, end)
+    code = admit(member, now, handle, method, user, buf, at, end)
     counts = member.statistics[0]
     if code == 0:
         counts["offered"] += 1
@@ -196,7 +197,7 @@ class Call(IntEnum):
     """What ``call`` is to do."""
 
     OFFER = 0
-    """a: handle, b: method; the request's bytes"""
+    """a: handle, b: method | user << USER_SHIFT; the request's bytes"""
     DELIVER = 1
     """a: sender; the frame's bytes"""
     WRITTEN = 2
@@ -212,9 +213,11 @@ class Call(IntEnum):
     """The frame's bytes"""
     COMMAND = 9
     """a: handle, b: CommandKind; its argument in place of ``at``"""
+    READ_LARGE = 10
+    """a, b: start and limit of the response, in the buffer of the request's bytes"""
 
 
-OFFER, DELIVER, WRITTEN, TICK, ADVANCE, CONNECTED, DISCONNECTED, REPLIES_TAKEN, GREET, COMMAND = (
+OFFER, DELIVER, WRITTEN, TICK, ADVANCE, CONNECTED, DISCONNECTED, REPLIES_TAKEN, GREET, COMMAND, READ_LARGE = (
     int(what) for what in Call
 )
 
@@ -224,7 +227,7 @@ def call(member: MemberState, now: int, what: int, a: int, b: int, buf: Buffer, 
     """All of the above behind one function, which is compiled once for all that call it: see ``compiled_step``."""
     code = 0
     if what == OFFER:
-        code = offer(member, now, a, b, buf, at, end)
+        code = offer(member, now, a, b & KIND_MASK, b >> USER_SHIFT, buf, at, end)
     elif what == DELIVER:
         code = deliver(member, now, a, buf, at, end)
     elif what == WRITTEN:
@@ -243,6 +246,8 @@ def call(member: MemberState, now: int, what: int, a: int, b: int, buf: Buffer, 
         code = greet(member, buf, at, end)
     elif what == COMMAND:
         code = command(member, now, b, at, a)
+    elif what == READ_LARGE:
+        code = reads.read_large(member, buf, at, end, a, b)
     return code
 
 

@@ -16,7 +16,7 @@ _FAILED, _LOADING = int(Figure.FAILED), int(Figure.LOADING)
 _SNAPSHOT_INDEX, _SNAPSHOT_BYTES = int(Figure.SNAPSHOT_INDEX), int(Figure.SNAPSHOT_BYTES)
 _LINKS, _CALLS, _ACCEPTED, _TURNED_AWAY = (int(Figure[n]) for n in ("LINKS", "CALLS", "ACCEPTED", "TURNED_AWAY"))
 _DROPPED, _RECEIVED, _SENT, _POOL = (int(Figure[n]) for n in ("DROPPED", "BYTES_RECEIVED", "BYTES_SENT", "POOL_BYTES"))
-_DISPLACED = int(Figure.DISPLACED)
+_DISPLACED, _AUTH_VERSION = int(Figure.DISPLACED), int(Figure.AUTH_VERSION)
 _TURNS, _EVENTS, _READY = (int(Figure[n]) for n in ("TURNS", "WATCH_EVENTS", "READY"))
 _STRANGERS, _STRANGER_CODE = int(Figure.STRANGERS), int(Figure.STRANGER_CODE)
 _FILE, _NUMBER, _OFFSET, _ERRNO = (int(Figure[f"FAILED_{n}"]) for n in ("FILE", "NUMBER", "OFFSET", "ERRNO"))
@@ -71,5 +71,9 @@ def publish_member(to: Numbers, member: MemberState) -> None:
     store(to, _OFFSET, int(state["failed_offset"]))
     store(to, _ERRNO, int(state["failed_errno"]))
     store(to, _FAILED, int(state["failed"]))
-    if raft["leader"] >= 0 and state["loading"] == 0 and raft["commit"] > 0 and state["applied"] >= raft["commit"]:
+    store(to, _AUTH_VERSION, int(keys["auth_version"]))
+    # Until an entry of this term is applied, the commit index may be an old one: from before there were users, say.
+    is_current = state["applied_term"] == raft["term"] and state["applied"] >= raft["commit"]
+    is_protected = keys["auth_enabled"] != 0 or state["auth_required"] == 0
+    if raft["leader"] >= 0 and state["loading"] == 0 and is_current and is_protected:
         store(to, _READY, 1)

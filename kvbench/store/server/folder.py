@@ -24,7 +24,7 @@ import numpy as np
 from kvbench.jit.records import Buffer, Table
 from kvbench.store.log import append, mark
 from kvbench.store.log.damage import Damage
-from kvbench.store.log.identity import Identity, pack_identity, unpack_identity
+from kvbench.store.log.identity import AUTH_FORMAT, Identity, pack_identity, unpack_identity
 from kvbench.store.log.log_records import Log, LogDamage, new_log
 from kvbench.store.log.replay import Cut, Replayed, Segment
 from kvbench.store.log.snapshot import SnapshotStream, new_stream, read_frame, read_snapshot_header
@@ -196,6 +196,7 @@ class Folder:
     def __init__(self, root: Path, identity: Identity) -> None:
         """Take hold of ``root``, and make it this member's if it is nobody's. Raises FolderError, OSError."""
         self.root, self.identity = root, identity
+        self._has_auth_format = False
         make_folder(root.absolute())
         self._lock = os.open(root / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -248,6 +249,13 @@ class Folder:
         with written_aside(self.root / "identity") as fd:
             write_at(fd, pack_identity(self.identity), 0)
         sync_path(self.root.absolute().parent)
+
+    def mark_auth_format(self) -> None:
+        """Raise the folder's format to AUTH_FORMAT. Raises OSError."""
+        if not self._has_auth_format:
+            with written_aside(self.root / "identity") as fd:
+                write_at(fd, pack_identity(self.identity, AUTH_FORMAT), 0)
+            self._has_auth_format = True
 
     def _listed(self, name: str) -> list[Path]:
         folder = self.root / name

@@ -14,7 +14,17 @@ from kvbench.rt.clock import monotonic_ns
 from kvbench.store.member import compiled_step
 from kvbench.store.member.member_records import CommandKind
 from kvbench.store.member.state import MemberState
-from kvbench.store.server import draining, figures, http1, leaderless, peers, python_ring, requests, watches
+from kvbench.store.server import (
+    draining,
+    figures,
+    http1,
+    large_reads,
+    leaderless,
+    peers,
+    python_ring,
+    requests,
+    watches,
+)
 from kvbench.store.server.defragment import defragment
 from kvbench.store.server.disk import DiskQueues, give_commands, take_results
 from kvbench.store.server.python_ring import PythonRing
@@ -373,6 +383,7 @@ def advance(
         peers.send_all(server, connections, member, now)
         rounds += 1
     state["more"] = more
+    large_reads.serve(server, connections, member, now)
     state["watching"] = watches.serve_pending(server, connections, member.store, WATCHERS_MAX)
     count = int(connections.writable[0])
     for _ in range(count):

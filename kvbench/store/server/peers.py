@@ -204,6 +204,7 @@ def welcome(server: Server, connections: Connections, member: MemberState, posit
     own["area_start"][sender] = 0
     own["area_end"][sender] = size
     state["at"] = stop
+    server.ways[sender]["features"] = frames.features_of(connections.arena, at)
     link["kind"] = PEER
     link["tag"] = sender
     if server.ways[sender]["state"] == IDLE:

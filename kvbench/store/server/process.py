@@ -27,12 +27,14 @@ from kvbench.store.member.codes import MemberError
 from kvbench.store.member.member_records import CommandKind, DiskBuffer, File
 from kvbench.store.member.recovery import recover
 from kvbench.store.member.state import MemberConfig, MemberState, new_member
+from kvbench.store.server.auth_service import AuthService
 from kvbench.store.server.disk import Disk, DiskQueues
 from kvbench.store.server.disk_thread import SYNC_BUCKET_COUNT, SYNC_BUCKETS, SYNC_NS, DiskQueue
 from kvbench.store.server.durations import Durations
 from kvbench.store.server.folder import Folder, FolderDamaged, FolderError, FolderForeign, FolderInUse, FolderNewer
 from kvbench.store.server.footprint import give_back_file_pages
 from kvbench.store.server.identity import Identity, make_identity, make_proofs
+from kvbench.store.server.large_reads import RESPONSE_BYTES_MAX
 from kvbench.store.server.listener import listen, numbers_of, stop_listening
 from kvbench.store.server.loop import run
 from kvbench.store.server.metrics import Sources
@@ -100,7 +102,7 @@ class Member:
     """Everything of a member: made by ``__init__``, ended by ``close``."""
 
     def __init__(self, settings: MemberSettings, folder: Folder, identity: Identity, listener: int) -> None:
-        """Nothing is read yet."""
+        """No data is read yet. Raises ValueError for a bad password file or certificate."""
         self.settings, self.folder, self.identity = settings, folder, identity
         self.core: MemberState = new_member(member_config(settings, identity))
         self.disk = Disk(folder, {
@@ -111,7 +113,7 @@ class Member:
         message_bytes_max = settings.request_bytes_max + GRPC_OVERHEAD_BYTES
         self.connections: Connections = new_connections(
             settings.connections, CALLS, message_bytes_max=message_bytes_max, streams=2 * STREAMS,
-            places_kept=MEMBER_PLACES if len(settings.addresses) > 1 else 0,
+            places_kept=MEMBER_PLACES if len(settings.addresses) > 1 else 0, large_bytes=RESPONSE_BYTES_MAX,
         )  # fmt: skip
         store = self.core.store
         self.server: Server = new_server(
@@ -131,6 +133,8 @@ class Member:
             sync_durations(self.disk.queues.log), sync_durations(self.disk.queues.snapshots), self.round_trips,
         )  # fmt: skip
         self.calls = PythonCalls(self.channel, self.sources, partial(folder.path, File.SNAPSHOT))
+        self.auth = AuthService(settings, self.calls, self.core, self.server.ways)
+        self._root_password = settings.root_password()
         self.code: int | None = None
         """What the loop returned."""
         self._thread = threading.Thread(target=self._run, name="loop", daemon=True)
@@ -149,6 +153,13 @@ class Member:
         """Start disk and loop."""
         self.disk.start()
         self._thread.start()
+        self.auth.start(self._root_password)
+
+    def update_format(self) -> None:
+        """Once there are users or roles, keep versions that would ignore them out of the folder."""
+        if self.server.figures[Figure.AUTH_VERSION]:
+            with contextlib.suppress(OSError):  # A full disk: the next call tries again.
+                self.folder.mark_auth_format()
 
     def _run(self) -> None:
         try:
@@ -181,6 +192,8 @@ class Member:
         if self._thread.ident is not None:
             self._thread.join()
         self.calls.close()
+        self.auth.close()
+        self.update_format()
         self.disk.stop()
         close_python_ring(self.ring)
 
@@ -204,6 +217,7 @@ def member_config(settings: MemberSettings, identity: Identity) -> MemberConfig:
         election_ticks=settings.election_ms // 10,
         heartbeat_ticks=settings.heartbeat_ms // 10,
         fsync=settings.fsync,
+        auth_required=bool(settings.root_password_file),
         snapshots=settings.snapshots,
         quota_bytes=settings.quota_bytes,
         request_bytes_max=settings.request_bytes_max,
@@ -289,6 +303,8 @@ def start_member(
         raise StartError("told to end before it was ready", exit_code(signals.got))
     try:
         member = Member(settings, folder, identity, listener)
+    except ValueError as error:
+        raise StartError(str(error), Exit.BAD_CONFIGURATION) from None
     except OSError as error:
         raise StartError(f"no memory for what was asked: {error.strerror}", Exit.BAD_CONFIGURATION) from None
     compile_for(run, member.kernels)
@@ -326,6 +342,7 @@ def attend(member: Member, signals: Signals, port: int) -> int:
         waiting_s = READY_POLL_S if stopping is not None or not is_announced else LOOK_S
         ready = [descriptor for descriptor, _ in poll.poll(waiting_s * 1000)]
         member.calls.serve()
+        member.update_format()
         notices.look()
         member.round_trips.look()
         if not is_announced and member.is_ready:

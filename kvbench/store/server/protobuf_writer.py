@@ -1,6 +1,7 @@
 """Protocol Buffers' wire format in plain Python, so that a server need not load protobuf for a few calls."""
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 
 
 def varint(value: int) -> bytes:
@@ -37,6 +38,20 @@ def signed(value: int) -> int:
 def numbers(data: bytes, wanted: Iterable[int]) -> dict[int, int]:
     """The numbers in fields ``wanted`` of a message, 0 for those that are not there. Raises ValueError for damage."""
     found = dict.fromkeys(wanted, 0)
+    for field, value in _fields(data):
+        if field in found:
+            if not isinstance(value, int):
+                raise ValueError(f"field {field} is no number")
+            found[field] = value
+    return found
+
+
+def contents(data: bytes) -> defaultdict[int, bytes]:
+    """The fields of a message that are not numbers; absent ones read as empty. Raises ValueError for damage."""
+    return defaultdict(bytes, {field: value for field, value in _fields(data) if isinstance(value, bytes)})
+
+
+def _fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
     at = 0
 
     def read() -> int:
@@ -58,14 +73,10 @@ def numbers(data: bytes, wanted: Iterable[int]) -> dict[int, int]:
         if tag < 8 or kind not in (0, 1, 2, 5):
             raise ValueError(f"no tag: {tag}")
         if kind == 0:
-            value = read()
-            if tag >> 3 in found:
-                found[tag >> 3] = value
+            yield tag >> 3, read()
             continue
-        if tag >> 3 in found:
-            raise ValueError(f"field {tag >> 3} is no number")
         size = 8 if kind == 1 else 4 if kind == 5 else read()
         if size > len(data) - at:
             raise ValueError("a field beyond the message's end")
+        yield tag >> 3, data[at : at + size]
         at += size
-    return found

@@ -1,8 +1,10 @@
 """Calls that Python serves beside the loop: Cluster, Maintenance, health, and HTTP/1.1."""
 
 import hashlib
+import itertools
 import threading
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
@@ -33,7 +35,11 @@ class PythonCalls:
         self.channel = channel
         self.sources = sources
         self.snapshot_path = snapshot_path
-        self._next = 1
+        self.routes: dict[int, Callable[[Asked], None]] = {
+            method: partial(handler, self) for method, handler in handlers.items()
+        }
+        """By method. Other services add theirs."""
+        self._handles = itertools.count(1)
         self._waiting: dict[int, Callable[[int, tuple[int, int, int]], None]] = {}
         self._streams: list[threading.Thread] = []
         self._snapshots = 0
@@ -53,8 +59,7 @@ class PythonCalls:
 
     def command(self, kind: CommandKind, then: Callable[[int, tuple[int, int, int]], None], a: int = 0) -> bool:
         """Have the member carry out a command; ``then`` gets its code and values. False: too many are waiting."""
-        handle = self._next
-        self._next += 1
+        handle = next(self._handles)
         self._waiting[handle] = then
         if self.channel.command(kind, a, handle):
             return True
@@ -68,18 +73,16 @@ class PythonCalls:
             stream.join()
 
     def _answer(self, asked: Asked) -> None:
-        if asked.what not in handlers:
-            self._refuse(asked, StoreError.UNIMPLEMENTED)
-            return
         try:
-            handlers[asked.what](self, asked)
+            self.routes[asked.what](asked)
         except ValueError:
-            self._refuse(asked, StoreError.BAD_REQUEST)
+            self.refuse(asked, StoreError.BAD_REQUEST)
 
-    def _refuse(self, asked: Asked, code: int) -> None:
+    def refuse(self, asked: Asked, code: int) -> None:
+        """Answer with a StoreError."""
         self.channel.answer(asked, TEXT[code].encode(), GRPC_STATUS[code])
 
-    def _header(self, with_revision: bool = True) -> bytes:
+    def header(self, with_revision: bool = True) -> bytes:
         """The response header of this moment, as field 1."""
         figure, identity = self.sources.figures, self.sources.identity
         inner = number(1, identity.cluster_id) + number(2, identity.own.id)
@@ -94,7 +97,7 @@ class PythonCalls:
             for one in self.sources.identity.members
         )
         # As in etcd: a list of members has no revision.
-        self.channel.answer(asked, self._header(with_revision=False) + members)
+        self.channel.answer(asked, self.header(with_revision=False) + members)
 
     def _status(self, asked: Asked) -> None:
         numbers(asked.message, ())
@@ -105,7 +108,7 @@ class PythonCalls:
             errors.append(TEXT[StoreError.NO_LEADER])
         if int(figure[Figure.ALARMS]) & NOSPACE:
             errors.append(f"memberID:{identity.own.id} alarm:NOSPACE ")
-        message = self._header() + text(2, API_VERSION) + number(3, int(figure[Figure.EXTENT_BYTES]))
+        message = self.header() + text(2, API_VERSION) + number(3, int(figure[Figure.EXTENT_BYTES]))
         message += number(4, identity.members[leader].id if leader >= 0 else 0)
         message += number(5, int(figure[Figure.COMMIT])) + number(6, int(figure[Figure.TERM]))
         message += number(7, int(figure[Figure.APPLIED]))
@@ -130,12 +133,12 @@ class PythonCalls:
     def _hash_at(self, asked: Asked, revision: int, response: Callable[[tuple[int, int, int]], bytes]) -> None:
         def done(code: int, values: tuple[int, int, int]) -> None:
             if code < 0:
-                self._refuse(asked, code)
+                self.refuse(asked, code)
             else:
-                self.channel.answer(asked, self._header() + response(values))
+                self.channel.answer(asked, self.header() + response(values))
 
         if not self.command(CommandKind.HASH_KV, done, max(revision, 0)):
-            self._refuse(asked, StoreError.TOO_MANY_REQUESTS)
+            self.refuse(asked, StoreError.TOO_MANY_REQUESTS)
 
     def _defragment(self, asked: Asked) -> None:
         numbers(asked.message, ())
@@ -146,22 +149,22 @@ class PythonCalls:
 
         def done(code: int, values: tuple[int, int, int]) -> None:
             if code < 0:
-                self._refuse(asked, code)
+                self.refuse(asked, code)
             else:
                 self.channel.answer(asked, b"")
 
         if not self.command(kind, done, a):
-            self._refuse(asked, StoreError.TOO_MANY_REQUESTS)
+            self.refuse(asked, StoreError.TOO_MANY_REQUESTS)
 
     def _move_leader(self, asked: Asked) -> None:
         target = numbers(asked.message, (1,))[1]
         identity = self.sources.identity
         if int(self.sources.figures[Figure.LEADER]) != identity.position:
-            self._refuse(asked, StoreError.NOT_LEADER)
+            self.refuse(asked, StoreError.NOT_LEADER)
             return
         position = next((place for place, one in enumerate(identity.members) if one.id == target), -1)
         if position < 0:
-            self._refuse(asked, StoreError.BAD_LEADER_TRANSFEREE)
+            self.refuse(asked, StoreError.BAD_LEADER_TRANSFEREE)
         else:
             self._do(asked, CommandKind.TRANSFER, position)
 
@@ -180,13 +183,13 @@ class PythonCalls:
             """The member has one: ``values`` are its index and its file's size."""
             self._snapshots -= 1
             if code < 0:
-                self._refuse(asked, code)
+                self.refuse(asked, code)
                 return
             try:
                 # Opened here and now: the member may replace its snapshot by a newer one and remove the file.
                 file = open(self.snapshot_path(values[0]), "rb")  # noqa: SIM115
             except OSError:
-                self._refuse(asked, StoreError.TOO_MANY_REQUESTS)
+                self.refuse(asked, StoreError.TOO_MANY_REQUESTS)
                 return
             thread = threading.Thread(target=self._stream, args=(asked, file, values[1]), name="snapshot", daemon=True)
             self._streams.append(thread)
@@ -197,7 +200,7 @@ class PythonCalls:
         if is_room and self.command(CommandKind.SNAPSHOT, done):
             self._snapshots += 1
         else:
-            self._refuse(asked, StoreError.TOO_MANY_REQUESTS)
+            self.refuse(asked, StoreError.TOO_MANY_REQUESTS)
 
     def _stream(self, asked: Asked, file: BinaryIO, size: int) -> None:
         """Send a snapshot's file, a checksum behind it. As in etcd there is no header."""

@@ -6,14 +6,14 @@ from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.ops.store_errors import StoreError
 from kvbench.rt.buffer import copy
-from kvbench.store.keyspace import requests
+from kvbench.store.keyspace import auth_table, permissions, requests
 from kvbench.store.keyspace.keyspace_records import Store
 from kvbench.store.member import compiled_step, step
-from kvbench.store.member.codes import BUSY
+from kvbench.store.member.codes import BUSY, LARGE
 from kvbench.store.member.member_records import NO_MEMBER
 from kvbench.store.member.state import MemberState
 from kvbench.store.raft.raft_records import LEADER
-from kvbench.store.server import figures, python_ring, watches
+from kvbench.store.server import callers, figures, large_reads, python_ring, watches
 from kvbench.store.server.python_ring import (
     ANSWER_BYTES,
     ANSWER_NUMBERS,
@@ -31,6 +31,7 @@ from kvbench.wire.protobuf import message_field_bytes, write_length
 TIMEOUT, TOO_MANY_REQUESTS = int(StoreError.TIMEOUT), int(StoreError.TOO_MANY_REQUESTS)
 RESPONSE_TOO_LARGE = int(StoreError.RESPONSE_TOO_LARGE)
 LEADER_FAILED, NO_LEADER = int(StoreError.TIMEOUT_LEADER_FAILED), int(StoreError.NO_LEADER)
+AUTH_NOT_ENABLED, REQUEST_TOO_LARGE = int(StoreError.AUTH_NOT_ENABLED), int(StoreError.REQUEST_TOO_LARGE)
 COMMAND_DONE = int(Question.COMMAND_DONE)
 READY = int(Figure.READY)
 BUSY_SHARE = 4
@@ -56,6 +57,12 @@ def on_request(
     if call["needs_leader"] == 1 and call["asked"] == 1 and member.raft.state[0]["leader"] == NO_MEMBER:
         answers.fail_store(connections, number, NO_LEADER)
         return
+    if auth_table.is_enabled(member.store):
+        callers.identify(connections, member.store, call)
+    elif member.state[0]["auth_required"] != 0:
+        watches.forget(server, connections, member.store, number)
+        answers.fail_store(connections, number, AUTH_NOT_ENABLED)
+        return
     if method == etcd_methods.WATCH:
         if call["count"] > 0 or may_not_watch(server, member):
             defer_request(server, connections, member, number, at, stop, now)
@@ -66,8 +73,7 @@ def on_request(
     is_range_stream = method == etcd_methods.RANGE_STREAM
     if method >= etcd_methods.FIRST_IN_PYTHON and method != etcd_methods.ALARM and not is_range_stream:
         figures.publish_member(server.figures, member)
-        if not python_ring.ask(ring, handle, method, -1, connections.arena, at, stop - at, 0, 0, 0, 0):
-            answers.fail_store(connections, number, TOO_MANY_REQUESTS)
+        ask_python(connections, member.store, ring, number, at, stop)
         return
     if method == etcd_methods.LEASE_KEEP_ALIVE:
         call["count"] += 1
@@ -80,13 +86,29 @@ def on_request(
     if state["busy_head"] != state["busy_tail"]:
         defer_request(server, connections, member, number, at, stop, now)
         return
-    code = compiled_step.offer(member, now, handle, offered_as(method), connections.arena, at, stop)
+    code = compiled_step.offer(member, now, handle, offered_as(method), int(call["user"]), connections.arena, at, stop)
     if code > 0:
         defer_request(server, connections, member, number, at, stop, now)
     elif code < 0:
         answers.fail_store(connections, number, code)
     elif may_return(member, method):
-        answers.keep_request(connections, number, at, stop - at)
+        answers.keep_request(connections, number, connections.arena, at, stop - at)
+
+
+@kernel
+def ask_python(connections: Connections, store: Store, ring: PythonRing, number: int, at: int, stop: int) -> None:
+    """Pass a request to Python if its user may make it. The Auth service decides that for itself."""
+    method, user = int(connections.calls[number]["method"]), int(connections.calls[number]["user"])
+    code = 0
+    if auth_table.is_enabled(store) and method < etcd_methods.FIRST_AUTH and method != etcd_methods.HEALTH_CHECK:
+        code = permissions.authorize(store, user, method, connections.arena, at, stop)
+    if code == 0 and stop - at > python_ring.ASKED_BYTES:
+        code = REQUEST_TOO_LARGE
+    handle = answers.handle_of(connections, number)
+    if code == 0 and not python_ring.ask(ring, handle, method, -1, connections.arena, at, stop - at, user, 0, 0, 0):
+        code = TOO_MANY_REQUESTS
+    if code < 0:
+        answers.fail_store(connections, number, code)
 
 
 @kernel
@@ -132,7 +154,7 @@ def defer_request(
     slots = len(server.busy) // BUSY_NUMBERS
     buffer = -1
     held = int(state["busy_bytes"])
-    has_room = held == 0 or held + stop - at <= len(connections.arena) // BUSY_SHARE
+    has_room = held == 0 or held + stop - at <= sockets.pool_bytes(connections) // BUSY_SHARE
     if state["busy_tail"] - state["busy_head"] < slots and has_room:
         buffer = grpc_pool.take(pool, connections.arena, stop - at)
     if buffer < 0:
@@ -214,7 +236,7 @@ def offer_one(
     if call["method"] != etcd_methods.WATCH:
         method = offered_as(int(call["method"]))
         handle = answers.handle_of(connections, number)
-        return compiled_step.offer(member, now, handle, method, connections.arena, at, stop)
+        return compiled_step.offer(member, now, handle, method, int(call["user"]), connections.arena, at, stop)
     if may_not_watch(server, member):
         return 1
     call["count"] -= 1
@@ -249,6 +271,8 @@ def take_replies(server: Server, connections: Connections, member: MemberState, 
         number = answers.call_of(connections, int(reply["handle"]))
         if number >= 0 and reply["code"] == BUSY:
             take_returned(server, connections, number)
+        elif number >= 0 and reply["code"] == LARGE:
+            large_reads.enqueue(server, connections, number, member.reply_bytes, int(reply["at"]), int(reply["bytes"]))
         elif number >= 0:
             answer(connections, number, int(reply["code"]), member.reply_bytes, int(reply["at"]), int(reply["bytes"]))
     step.replies_taken(member)

@@ -17,6 +17,7 @@ from kvbench.store.server.identity import Proofs
 BUSY_NUMBERS = 4
 """handle, place in the arena, bytes, when it came"""
 
+LARGE_WAITING_MAX = 256
 OUT_TAG = 1 << 33
 """epoll's tag of the way to member n is OUT_TAG + n."""
 DISK_TAG, PYTHON_TAG = 1 << 34, 1 << 35
@@ -38,6 +39,7 @@ class Way(TypedDict):
     bytes_sent: Int64
     bytes_received: Int64  # on the connection that it made
     lost: Int64  # connections that broke, or could not be made
+    features: Int64  # wire.peer.FEATURES of its latest HELLO
     proof: Annotated[Numbers, np.int64, 2]  # what this member's HELLO to it has to hold
     expected: Annotated[Numbers, np.int64, 2]  # what its HELLO has to hold
 
@@ -94,6 +96,8 @@ class Figure(IntEnum):
     """Why the last one was: a PeerError."""
     DISPLACED = 38
     """Idle connections whose place a newcomer got."""
+    AUTH_VERSION = 39
+    """Of the table of users and roles; 0: there has never been one."""
 
 
 FIGURES = 64
@@ -113,6 +117,9 @@ class ServerState(TypedDict):
     busy_tail: Int64
     busy_bytes: Int64  # of the requests that wait
     busy_rest_ns: Int64  # none of them is offered before
+    large_head: Int64
+    large_tail: Int64
+    large_due_ns: Int64  # when the large response that is being sent must make way for the next
     leaderless_ns: Int64  # since when there is no leader, or when streams were last ended for it; 0: never
     stop_handle: Int64  # of the command to stop, which waits for clients to leave; 0: none
     leave_by_ns: Int64  # when they are waited for no longer
@@ -141,6 +148,8 @@ class Server(NamedTuple):
     """One row"""
     busy: Numbers
     """Requests that the member had no room for yet: a ring of BUSY_NUMBERS each"""
+    large: Numbers
+    """Handles of the calls that wait for the large response buffer: a ring"""
     ways: Table[Way]
     """MEMBERS_MAX rows"""
     addresses: Buffer
@@ -193,6 +202,7 @@ def new_server(
     return Server(
         state=state,
         busy=np.zeros(busy * BUSY_NUMBERS, np.int64),
+        large=np.zeros(LARGE_WAITING_MAX, np.int64),
         ways=ways,
         addresses=flat,
         areas=reserve(MEMBERS_MAX * int(state["area_bytes"][0])),

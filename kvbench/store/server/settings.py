@@ -1,11 +1,13 @@
 """What one member is started with, as ``kvbench serve`` passes it to the serving process."""
 
+import codecs
 import json
 import os
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 SNAPSHOTS_BY_SIZE, SNAPSHOTS_OFF = -1, 0
+PASSWORD_BYTES_MAX = 1024
 SECRET_NAME = "KVBENCH_CLUSTER_SECRET"
 """In the environment of members that are all started by one process, which no other user can read."""
 
@@ -33,6 +35,9 @@ class MemberSettings:
     syncs_out_max: int = 1
     election_ms: int = 1000
     heartbeat_ms: int = 100
+    token_ttl_s: int = 300
+    root_password_file: str = ""
+    """If set, clients are served only while authentication is enabled, and it is enabled with this password."""
     life_fd: int = -1
     """A pipe's reading end: the member ends when its writer is gone."""
     ready_fd: int = -1
@@ -52,6 +57,20 @@ class MemberSettings:
     def folder(self) -> Path:
         """Its data."""
         return Path(self.data_folder)
+
+    def root_password(self) -> bytes:
+        """The first line of ``root_password_file``; empty without that setting. Raises ValueError."""
+        if not self.root_password_file:
+            return b""
+        option = f"--root-password-file {self.root_password_file}"
+        try:
+            with open(self.root_password_file, "rb") as file:
+                password = file.readline(2 * PASSWORD_BYTES_MAX).removeprefix(codecs.BOM_UTF8).rstrip(b"\r\n")
+        except OSError as error:
+            raise ValueError(f"{option}: {error.strerror}") from None
+        if not 0 < len(password) <= PASSWORD_BYTES_MAX or b"\0" in password:
+            raise ValueError(f"{option}: the first line must be the password, 1 to {PASSWORD_BYTES_MAX} bytes of UTF-8")
+        return password
 
     def to_json(self) -> str:
         """For a command line."""

@@ -41,6 +41,7 @@ def request(server: Server, connections: Connections, store: Store, number: int,
             refuse(connections, number, refusals.TOO_MANY_CALLS)
             return
         call["tag"] = stream
+    store.streams[call["tag"]]["user"] = call["user"]
     to = answers.open_response(connections, number, CONTROL_BYTES)
     if to < 0:
         forget(server, connections, store, number)

@@ -1,12 +1,13 @@
 """One event after another: the simulation's loop."""
 
 from kvbench.jit import kernel
+from kvbench.store.keyspace.auth_table import ANONYMOUS
 from kvbench.store.member import compiled_step
 from kvbench.store.member.state import MemberState
 from kvbench.store.sim import away, clients, nemesis, network, watching
 from kvbench.store.sim.agenda import chance, draw, schedule, take_next, trace
 from kvbench.store.sim.crashing import crash
-from kvbench.store.sim.outputs import finish_command, schedule_next, settle_outputs
+from kvbench.store.sim.outputs import fail_command, finish_command, is_failing, schedule_next, settle_outputs
 from kvbench.store.sim.sim_records import PACKET_BYTES, Event, Failure, Happening, Met, World, WorldState
 
 TICK, PACKET, DISK, CLIENT = int(Happening.TICK), int(Happening.PACKET), int(Happening.DISK), int(Happening.CLIENT)
@@ -52,7 +53,7 @@ def ask(world: World, member: MemberState, one: int, who: int, now: int) -> int:
     client["incarnation"], client["term"] = world.members[who]["incarnation"], member.raft.state[0]["term"]
     handle = one | int(client["operation"]) << 8
     method = int(client["method"])
-    result = compiled_step.offer(member, now, handle, method, world.scratch, clients.REQUEST_AT, end)
+    result = compiled_step.offer(member, now, handle, method, ANONYMOUS, world.scratch, clients.REQUEST_AT, end)
     if result == 0:
         return schedule(world, int(state["now_ns"]) + TIMEOUT_NS, TIMEOUT, 0, one, int(client["operation"]))
     if result > 0:
@@ -76,6 +77,8 @@ def handle(world: World, member: MemberState, event: Event, who: int) -> int:
         compiled_step.deliver(member, now, int(row["sender"]), world.packet_bytes, at, at + int(row["bytes"]))
         network.release(world, a)
     elif kind == DISK:
+        if is_failing(world, who, a):
+            return fail_command(world, member, who, a, now)
         result = finish_command(world, member, who, a, now)
     elif kind == CLIENT:
         result = ask(world, member, a, who, now)
@@ -136,6 +139,8 @@ def strike(world: World) -> None:
     elif kind == nemesis.FULL_DISK:
         own["full"] = 1
         schedule(world, now + 500 * MS + draw(state, 3 * S), ROOM, who, 0, 0)
+    elif kind == nemesis.DEGRADATION:
+        nemesis.degrade(state, own)
     elif kind == nemesis.CLOCK_STEP:
         own["clock_ns"] += 10 * MS + draw(state, 4 * S)
         state["met"][CLOCK_STEPPED] += 1

@@ -5,7 +5,7 @@ from enum import IntEnum
 from kvbench.jit import kernel
 from kvbench.store.member.member_records import MEMBERS_MAX
 from kvbench.store.sim.agenda import chance, draw
-from kvbench.store.sim.sim_records import WATCHERS_MAX, Met, Options, WorldState
+from kvbench.store.sim.sim_records import WATCHERS_MAX, Met, Options, SimMember, WorldState
 
 MS = 1_000_000
 S = 1_000_000_000
@@ -26,6 +26,8 @@ class Adversity(IntEnum):
     CLOCK_STEP = 7
     AWAY = 8
     """A member is kept away until the others have compacted what it lacks."""
+    DEGRADATION = 9
+    """For a while a member's links are slow, or its disk is slow or fails."""
 
 
 class Way(IntEnum):
@@ -36,8 +38,9 @@ class Way(IntEnum):
     CRASHED = 2
 
 
-NOTHING, PARTITION, ONE_WAY, PAUSE, CRASH, ALL_CRASH, FULL_DISK, CLOCK_STEP, AWAY = (int(kind) for kind in Adversity)
+NOTHING, PARTITION, ONE_WAY, PAUSE, CRASH, ALL_CRASH, FULL_DISK, CLOCK_STEP, AWAY, DEGRADATION = map(int, Adversity)
 CUT_OFF, PAUSED, CRASHED = (int(way) for way in Way)
+SLOW_LINK, SLOW_DISK = int(Met.SLOW_LINK), int(Met.SLOW_DISK)
 PARTITIONED, CUT_ONE_WAY = int(Met.PARTITION), int(Met.ONE_WAY_PARTITION)
 
 
@@ -64,6 +67,7 @@ def choose_options(state: WorldState) -> None:
     options["all_crashes"] = draw(state, 2)
     options["full_disks"] = draw(state, 2)
     options["clock_steps"] = 1 if chance(state, 200) else 0
+    options["degradations"] = draw(state, 5)
     options["usurps"] = 1 if chance(state, 400) else 0
     options["election_ticks"] = 20 + draw(state, 80)
     options["message_bytes"] = 64 if chance(state, 400) else 1 << 12
@@ -115,7 +119,7 @@ def next_adversity(state: WorldState) -> int:
     partitions, one_ways = several * int(options["partitions"]), several * int(options["one_ways"])
     total = partitions + one_ways + int(options["pauses"]) + int(options["crashes"])
     total += int(options["all_crashes"]) + int(options["full_disks"]) + int(options["clock_steps"])
-    total += int(options["aways"])
+    total += int(options["aways"]) + int(options["degradations"])
     if total == 0:
         return NOTHING
     dice = draw(state, total) - partitions
@@ -136,7 +140,25 @@ def next_adversity(state: WorldState) -> int:
     dice -= int(options["full_disks"])
     if dice < 0:
         return FULL_DISK
+    dice -= int(options["degradations"])
+    if dice < 0:
+        return DEGRADATION
     return CLOCK_STEP if dice < options["clock_steps"] else AWAY
+
+
+@kernel
+def degrade(state: WorldState, member: SimMember) -> None:
+    """Slow down a member's links or its disk, or make its disk fail, for up to 3 s."""
+    until_ns = min(int(state["now_ns"]) + draw(state, 3 * S), int(state["options"]["faults_end_ns"]))
+    what = draw(state, 3)
+    if what == 0:
+        member["link_delay_ns"], member["slow_link_until_ns"] = draw(state, 500 * MS), until_ns
+        state["met"][SLOW_LINK] += 1
+    elif what == 1:
+        member["disk_delay_ns"], member["slow_disk_until_ns"] = draw(state, S), until_ns
+        state["met"][SLOW_DISK] += 1
+    else:
+        member["failing_until_ns"] = until_ns
 
 
 @kernel

@@ -30,6 +30,13 @@ def delay_ns(world: World) -> int:
 
 
 @kernel
+def link_delay_ns(world: World, who: int) -> int:
+    """What a member's slow links add to a message at the moment."""
+    own = world.members[who]
+    return int(own["link_delay_ns"]) if world.state[0]["now_ns"] < own["slow_link_until_ns"] else 0
+
+
+@kernel
 def post(world: World, sender: int, to: int, source: Buffer, at: int, size: int, after_ns: int) -> int:
     """One copy of a frame under way, which arrives ``after_ns`` from now. Returns 0, or AGENDA_FULL."""
     state = world.state[0]
@@ -90,7 +97,7 @@ def send(world: World, sender: int, to: int, source: Buffer, at: int, size: int)
     if lost:
         state["met"][LOSS] += 1
         return 0
-    after_ns = delay_ns(world)
+    after_ns = delay_ns(world) + link_delay_ns(world, sender) + link_delay_ns(world, to)
     if options["old_answers"] == 1 and state["healed"] == 0:
         kind = raft_kind(source, at)
         if kind == READ_INDEX_ANSWER:

@@ -1,5 +1,7 @@
 """What a member asks of the world after each step: disk commands, messages, replies; and what it has applied."""
 
+from errno import EIO
+
 from kvbench.jit import kernel
 from kvbench.ops.store_errors import grpc_status
 from kvbench.rt.crc32c import crc32c
@@ -11,6 +13,7 @@ from kvbench.store.member.state import MemberState
 from kvbench.store.sim import clients, disk, network, watching
 from kvbench.store.sim.agenda import chance, draw, schedule, trace
 from kvbench.store.sim.away import note_receiving
+from kvbench.store.sim.crashing import MS, crash
 from kvbench.store.sim.sim_records import INDEXES_MAX, QUEUE_DEPTH, Failure, Happening, Met, World
 from kvbench.wire.peer import frame_size
 
@@ -25,6 +28,7 @@ RING, MARK, PIECES = int(DiskBuffer.RING), int(DiskBuffer.MARK), int(DiskBuffer.
 ELECTION, TRUNCATION, SNAPSHOT = int(Met.ELECTION), int(Met.TRUNCATION), int(Met.SNAPSHOT)
 SNAPSHOT_INSTALL, LEASE_EXPIRY, FORWARD = int(Met.SNAPSHOT_INSTALL), int(Met.LEASE_EXPIRY), int(Met.FORWARD)
 INSTALL_FULL_DISK = int(Met.INSTALL_FULL_DISK)
+DISK_ERROR, DISK_ERROR_IGNORED = int(Met.DISK_ERROR), int(Failure.DISK_ERROR_IGNORED)
 UNAVAILABLE = 14
 """The gRPC status of an unknown outcome."""
 
@@ -87,16 +91,24 @@ def write_file(world: World, member: MemberState, slot: int, command: DiskComman
 
 
 @kernel
+def first_command(world: World, who: int, queue: int) -> int:
+    """The index in ``world.commands`` of a queue's first command."""
+    return (who * QUEUES + queue) * QUEUE_DEPTH + int(world.members[who]["queue_head"][queue])
+
+
+@kernel
 def start_command(world: World, member: MemberState, who: int, queue: int) -> int:
     """Begin the first command of a queue. A WRITE changes the file now, so a crash may find it done in part."""
     own = world.members[who]
-    command = world.commands[(who * QUEUES + queue) * QUEUE_DEPTH + int(own["queue_head"][queue])]
+    command = world.commands[first_command(world, who, queue)]
     if command["kind"] == WRITE:
         slot = open_file(world, who, command)
         if slot >= 0 and write_file(world, member, slot, command) < 0:
             return WORLD_FULL
     usual = int(world.state[0]["options"]["disk_ns"])
     at_ns = int(world.state[0]["now_ns"]) + usual // 4 + draw(world.state[0], 2 * usual)
+    if world.state[0]["now_ns"] < own["slow_disk_until_ns"]:
+        at_ns += int(own["disk_delay_ns"])
     return schedule(world, at_ns, DISK, who, queue, int(own["incarnation"]))
 
 
@@ -133,7 +145,7 @@ def effect_of(world: World, member: MemberState, who: int, command: DiskCommand)
 def finish_command(world: World, member: MemberState, who: int, queue: int, now: int) -> int:
     """The first command of a queue is done: tell the member, begin the next. Returns 0, or WORLD_FULL."""
     own = world.members[who]
-    command = world.commands[(who * QUEUES + queue) * QUEUE_DEPTH + int(own["queue_head"][queue])]
+    command = world.commands[first_command(world, who, queue)]
     result = effect_of(world, member, who, command)
     sequence = int(command["sequence"])
     own["queue_head"][queue] = (int(own["queue_head"][queue]) + 1) % QUEUE_DEPTH
@@ -141,6 +153,25 @@ def finish_command(world: World, member: MemberState, who: int, queue: int, now:
     compiled_step.written(member, now, sequence, result)
     if own["queue_count"][queue] > 0:
         return start_command(world, member, who, queue)
+    return 0
+
+
+@kernel
+def is_failing(world: World, who: int, queue: int) -> bool:
+    """Whether the first command of a queue ends in an I/O error."""
+    kind = world.commands[first_command(world, who, queue)]["kind"]
+    return bool(world.state[0]["now_ns"] < world.members[who]["failing_until_ns"] and (kind == WRITE or kind == SYNC))
+
+
+@kernel
+def fail_command(world: World, member: MemberState, who: int, queue: int, now: int) -> int:
+    """Report EIO for the first command of a queue. The member must stop, and is restarted. Returns 0, or a Failure."""
+    compiled_step.written(member, now, int(world.commands[first_command(world, who, queue)]["sequence"]), -EIO)
+    result = settle_outputs(world, member, who, now)
+    if result != MEMBER_FAILED:
+        return DISK_ERROR_IGNORED if result == 0 else result
+    world.state[0]["met"][DISK_ERROR] += 1
+    crash(world, who, 500 * MS)
     return 0
 
 

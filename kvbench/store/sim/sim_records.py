@@ -124,6 +124,10 @@ class Met(IntEnum):
     WATCH_COMPACTED = 33
     """A watch that was cancelled, because what it should have had was compacted."""
     WATCH_PROGRESS = 34
+    SLOW_LINK = 35
+    SLOW_DISK = 36
+    DISK_ERROR = 37
+    """A write or sync failed with EIO, and the member stopped itself."""
 
 
 METS = len(Met)
@@ -150,6 +154,7 @@ class Options(TypedDict):
     all_crashes: Int64  # every member at once
     full_disks: Int64
     clock_steps: Int64
+    degradations: Int64  # slow links, slow disks and failing disks
     usurps: Int64  # 1: new leaders are often cut off soon
     flips: Int64  # 1: a bit of one crashed member's log may be flipped
     election_ticks: Int64
@@ -211,6 +216,11 @@ class SimMember(TypedDict):
     doomed: Int64  # 1: it crashes when its disk next has something done
     clock_ns: Int64  # how far its clock is ahead of the world's
     full: Int64  # 1: its disk has no room for new files
+    link_delay_ns: Int64  # added to every message to or from it, until ``slow_link_until_ns``
+    slow_link_until_ns: Int64
+    disk_delay_ns: Int64  # added to every disk command, until ``slow_disk_until_ns``
+    slow_disk_until_ns: Int64
+    failing_until_ns: Int64  # until then its writes and syncs fail
     applied: Int64  # entries already compared with the world's
     voted_term: Int64  # the last in which it was seen to vote for another
     base_index: Int64  # what it has compacted, as of its last step
@@ -320,6 +330,8 @@ class Failure(IntEnum):
     """The simulation itself ran out of room."""
     WATCH_WRONG = 11
     """An answer to a watch that cannot be right."""
+    DISK_ERROR_IGNORED = 12
+    """A member carried on after a write or sync had failed."""
 
 
 @bundle

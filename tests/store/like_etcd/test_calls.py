@@ -341,7 +341,6 @@ def test_alarms(both: Both) -> None:
 @pytest.mark.parametrize(
     "path",
     [
-        "etcdserverpb.Auth/AuthEnable", "etcdserverpb.Auth/UserAdd", "etcdserverpb.Auth/Authenticate",
         "etcdserverpb.Cluster/MemberAdd", "etcdserverpb.Cluster/MemberRemove", "etcdserverpb.Cluster/MemberUpdate",
         "etcdserverpb.Cluster/MemberPromote", "etcdserverpb.Maintenance/Downgrade", "v3lockpb.Lock/Lock",
         "v3electionpb.Election/Campaign", "etcdserverpb.KV/NoSuchMethod", "no.such.Service/Method",
