@@ -1,5 +1,6 @@
 """What ``kvbench serve`` makes of its options, before anything is started."""
 
+import contextlib
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +9,7 @@ import pytest
 from kvbench.cli import main, serving
 from kvbench.config.source import ConfigError
 from kvbench.store.server.settings import MemberSettings, from_json
+from kvbench.tls.certificates import Authority
 
 PEERS = "127.0.0.1:1001,127.0.0.1:1002,127.0.0.1:1003"
 
@@ -105,3 +107,50 @@ def test_no_cluster_is_begun_on_a_members_folder_or_without_three_ports(
     assert main(["serve", "--members=3", f"--data-dir={tmp_path}", f"--listen={listen}"]) == 2
     out, err = capsys.readouterr()
     assert (out, err.count("\n")) == ("", 1) and said in err
+
+
+@pytest.fixture(scope="module")
+def security(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, Any]]:
+    """Groups of options, by name."""
+    folder = tmp_path_factory.mktemp("security")
+    ca, cert, key = Authority(folder).issue("member")
+    (folder / "password").write_text("secret")
+    (folder / "empty").write_text("\n")
+    return {
+        "tls": {"cert_file": cert, "key_file": key},
+        "ca": {"trusted_ca_file": ca},
+        "cert-auth": {"client_cert_auth": True},
+        "password": {"root_password_file": str(folder / "password")},
+        "empty-password": {"root_password_file": str(folder / "empty")},
+        "other-key": {"cert_file": ca, "key_file": key},
+        "cluster": {"members": 3},
+        "peer-tls": {"peer_cert_file": cert, "peer_key_file": key},
+        "peer-ca": {"peer_trusted_ca_file": ca},
+        "dial": {"dial_peers": "127.0.0.1:1"},
+    }
+
+
+@pytest.mark.parametrize(
+    ("groups", "refusal"),
+    [
+        ("tls ca", ""),
+        ("tls password", ""),
+        ("tls ca cluster peer-tls peer-ca", ""),
+        ("tls", "requires client authentication"),
+        ("password", "requires TLS"),
+        ("tls ca cluster", "requires TLS between members"),
+        ("tls ca cluster peer-tls", "requires TLS between members"),
+        ("tls cert-auth", "--client-cert-auth needs --trusted-ca-file"),
+        ("peer-ca", "needs both --peer-cert-file and --peer-key-file"),
+        ("other-key", "cannot be used together"),
+        ("tls empty-password", "the first line must be the password"),
+        ("dial", "--dial-peers needs one address for each"),
+    ],
+)
+def test_beyond_loopback_takes_tls_and_authentication(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, security: dict[str, dict[str, Any]], groups: str, refusal: str
+) -> None:
+    """Only the settings are made: nothing listens."""
+    options = {name: value for group in groups.split() for name, value in security[group].items()}
+    with pytest.raises(ConfigError, match=refusal) if refusal else contextlib.nullcontext():
+        assert serve(monkeypatch, tmp_path, listen="0.0.0.0:2379", **options).client_tls.cert == options["cert_file"]

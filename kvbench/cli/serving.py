@@ -14,8 +14,9 @@ from pathlib import Path
 
 from kvbench.admin.addresses import join_address, split_address
 from kvbench.config.source import ConfigError
-from kvbench.store.server.settings import SECRET_NAME, SNAPSHOTS_BY_SIZE, SNAPSHOTS_OFF, MemberSettings
+from kvbench.store.server.settings import SECRET_NAME, SNAPSHOTS_BY_SIZE, SNAPSHOTS_OFF, MemberSettings, TlsFiles
 from kvbench.targets.spec import ELECTION_HEARTBEATS_MIN, parse_bytes
+from kvbench.tls.files import CredentialsError, check_files
 
 STOP_PATIENCE_S = 10.0
 QUOTA_GIB_MAX = 12
@@ -95,6 +96,16 @@ class ServeOptions:
     heartbeat_interval: int = 100
     election_timeout: int = 1000
     dial_peers: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    trusted_ca_file: str = ""
+    client_cert_auth: bool = False
+    peer_cert_file: str = ""
+    peer_key_file: str = ""
+    peer_trusted_ca_file: str = ""
+    peer_client_cert_auth: bool = False
+    root_password_file: str = ""
+    auth_token_ttl: int = 300
 
     def settings(self) -> MemberSettings:
         """Of the first member of a local cluster, or of the one that is meant. Raises ConfigError."""
@@ -111,13 +122,9 @@ class ServeOptions:
         dial_addresses = [parse_address(one.strip()) for one in self.dial_peers.split(",") if self.dial_peers]
         if dial_addresses and (not self.peers or len(dial_addresses) != len(addresses)):
             raise ConfigError("--dial-peers needs one address for each address in --peers, in the same order")
-        for name, _ in addresses + dial_addresses:
-            if not self.insecure and not is_loopback(name):
-                raise ConfigError(
-                    f"{name} can be reached from other machines, and this store has neither TLS nor users: give"
-                    " --insecure if that is meant, or listen on 127.0.0.1"
-                )
-        return MemberSettings(
+        client_tls = TlsFiles(self.cert_file, self.key_file, self.trusted_ca_file)
+        peer_tls = TlsFiles(self.peer_cert_file, self.peer_key_file, self.peer_trusted_ca_file)
+        settings = MemberSettings(
             str(self.data_dir.absolute()),
             tuple(addresses),
             position=max(self.member - 1, 0),
@@ -131,6 +138,56 @@ class ServeOptions:
             message_bytes_max=message_bytes_max,
             heartbeat_ms=self.heartbeat_interval,
             election_ms=self.election_timeout,
+            client_tls=checked_tls("--", client_tls, self.client_cert_auth),
+            peer_tls=checked_tls("--peer-", peer_tls, self.peer_client_cert_auth),
+            token_ttl_s=self.auth_token_ttl,
+            root_password_file=os.path.expanduser(self.root_password_file),
+        )
+        check_password_file(settings)
+        if not self.insecure:
+            check_exposure(settings)
+        return settings
+
+
+def checked_tls(prefix: str, files: TlsFiles, cert_auth: bool) -> TlsFiles:
+    """The files of the TLS options that start with ``prefix``, with ``~`` expanded. Raises ConfigError."""
+    cert, key, ca = map(os.path.expanduser, files)
+    if (any(files) or cert_auth) and not (cert and key):
+        raise ConfigError(f"TLS needs both {prefix}cert-file and {prefix}key-file")
+    if cert_auth and not ca:
+        raise ConfigError(f"{prefix}client-cert-auth needs {prefix}trusted-ca-file")
+    try:
+        check_files(ca, cert, key)
+    except CredentialsError as error:
+        raise ConfigError(f"{error.what}; {error.remedy}") from None
+    return TlsFiles(cert, key, ca)
+
+
+def check_password_file(settings: MemberSettings) -> None:
+    """Raise ConfigError unless every member will be able to read the password."""
+    path = Path(settings.root_password_file)
+    if settings.root_password_file and path.exists() and not path.is_file():
+        raise ConfigError(f"--root-password-file {path}: name a regular file, not a pipe or a folder")
+    try:
+        settings.root_password()
+    except ValueError as error:
+        raise ConfigError(str(error)) from None
+
+
+def check_exposure(settings: MemberSettings) -> None:
+    """Beyond loopback, clients and members must use TLS and prove who they are. Raises ConfigError."""
+    exposed = [host for host, _ in settings.addresses + settings.dial_addresses if not is_loopback(host)]
+    missing = []
+    if not settings.client_tls.cert:
+        missing.append("TLS (--cert-file, --key-file)")
+    if not settings.client_tls.ca and not settings.root_password_file:
+        missing.append("client authentication (--trusted-ca-file or --root-password-file)")
+    if len(settings.addresses) > 1 and not settings.peer_tls.ca:
+        missing.append("TLS between members (--peer-cert-file, --peer-key-file, --peer-trusted-ca-file)")
+    if exposed and missing:
+        raise ConfigError(
+            f"{exposed[0]} can be reached from other machines, which requires {' and '.join(missing)}; add that,"
+            " listen on 127.0.0.1, or accept the risk with --insecure"
         )
 
 
@@ -181,9 +238,9 @@ def serve_cluster(settings: MemberSettings, members: int) -> int:
     environment = os.environ | {SECRET_NAME: secrets.token_hex(16)}
     life, alive = os.pipe()
     children: list[subprocess.Popen[str]] = []
-    told: list[int] = []
+    signals: list[int] = []
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda got, frame: told.append(got))
+        signal.signal(number, lambda got, frame: signals.append(got))
     try:
         for position in range(members):
             folder = str(settings.folder / f"m{position + 1}")
@@ -199,33 +256,33 @@ def serve_cluster(settings: MemberSettings, members: int) -> int:
                     start_new_session=True,
                 )
             )
-        ready = wait_until_ready(children, told)
+        ready = wait_until_ready(children, signals)
         if ready:
             print("ready " + ",".join(ready), flush=True)
-            while not told and all(child.poll() is None for child in children):
+            while not signals and all(child.poll() is None for child in children):
                 time.sleep(0.1)
-        return end_cluster(children, told)
+        return end_cluster(children, signals)
     finally:
         os.close(alive)
         os.close(life)
 
 
-def wait_until_ready(children: "list[subprocess.Popen[str]]", told: list[int]) -> list[str]:
+def wait_until_ready(children: "list[subprocess.Popen[str]]", signals: list[int]) -> list[str]:
     """The address of each member once all serve; nothing when one ends before, or this process is told to end."""
     addresses: dict[int, str] = {}
     streams = {child.stdout: number for number, child in enumerate(children) if child.stdout}
     while len(addresses) < len(children):
-        if told or any(child.poll() is not None for child in children):
+        if signals or any(child.poll() is not None for child in children):
             return []
         silent = [stream for stream, number in streams.items() if number not in addresses]
         for stream in select.select(silent, [], [], 0.1)[0]:
-            words = stream.readline().split()
-            if len(words) == 2:
-                addresses[streams[stream]] = words[1]
+            fields = stream.readline().split()
+            if len(fields) == 2:
+                addresses[streams[stream]] = fields[1]
     return [addresses[number] for number in range(len(children))]
 
 
-def end_cluster(children: "list[subprocess.Popen[str]]", told: list[int]) -> int:
+def end_cluster(children: "list[subprocess.Popen[str]]", signals: list[int]) -> int:
     """Have every member end. Returns the exit code: of the member that ended by itself, if one did."""
     codes = [child.poll() for child in children]
     own = next((code for code in codes if code is not None), None)
@@ -241,9 +298,9 @@ def end_cluster(children: "list[subprocess.Popen[str]]", told: list[int]) -> int
             child.wait()
         if child.stdout:
             child.stdout.close()
-    if own is not None and not told:
+    if own is not None and not signals:
         if own < 0:
             name, number = f"m{codes.index(own) + 1}", signal.Signals(-own).name
             print(f"kvbench: the member {name} was ended by {number}, so the others were too", file=sys.stderr)
         return own if own > 0 else 3
-    return 130 if told and told[0] == signal.SIGINT else 0
+    return 130 if signals and signals[0] == signal.SIGINT else 0

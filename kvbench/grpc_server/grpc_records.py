@@ -15,6 +15,7 @@ from kvbench.grpc_server.memory import reserve, reserve_table
 from kvbench.jit import bundle
 from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, new_table
 from kvbench.net.net_records import EVENT_BYTES
+from kvbench.tls.sessions import OpenSsl, new_openssl
 from kvbench.wire import etcd_methods, grpc, grpc_pool, http2_records
 from kvbench.wire.http2_records import FRAME_BYTES_MAX, FRAME_HEADER_BYTES
 
@@ -71,7 +72,7 @@ class Leaving(IntEnum):
     """How far a client is that is told to go elsewhere (``draining``)."""
 
     NOT = 0
-    TOLD = 1
+    NOTIFIED = 1
     AWARE = 2
     """It has answered: it begins no more calls here."""
     DONE = 3
@@ -97,7 +98,7 @@ class EndError(IntEnum):
 
 GONE, CALM, NO_MEMORY, STALLED, NOT_HTTP, UNSENT = (int(code) for code in EndError)
 UNKNOWN, GRPC, HTTP1, PEER = (int(kind) for kind in Kind)
-TOLD, AWARE, DONE = int(Leaving.TOLD), int(Leaving.AWARE), int(Leaving.DONE)
+NOTIFIED, AWARE, DONE = int(Leaving.NOTIFIED), int(Leaving.AWARE), int(Leaving.DONE)
 FREE, OPEN, ENDING = (int(state) for state in LinkState)
 
 
@@ -140,6 +141,8 @@ class Link(TypedDict):
     broken: Int64  # not 0: an EndError, with which it is to be dropped
     bytes_received: Int64
     bytes_sent: Int64
+    context: Int64  # address of the TLS context that it was accepted with, and of its session; 0: plain text
+    session: Int64
     name_bytes: Int64  # length of the common name in its verified client certificate; 0: none
     name: Annotated[Buffer, np.uint8, NAME_BYTES_MAX]
 
@@ -223,6 +226,8 @@ class SharedState(TypedDict):
     displaced: Int64  # idle connections whose place a newcomer got
     dropped: Int64  # connections broken off by this end
     refused_streams: Int64
+    tls_failures: Int64
+    tls_reason: Int64  # of the last of them, for tls.library.reason_text
     bytes_received: Int64
     bytes_sent: Int64
     # shared state
@@ -263,6 +268,8 @@ class Connections(NamedTuple):
     """int32[n + 1]: how many connections have unread bytes that can be dealt with now, then which"""
     writable: npt.NDArray[np.int32]
     """int32[m + 1]: how many calls, of those whose user waits for it, are owed nothing any more, then which"""
+    ssl: Table[OpenSsl]
+    """One row"""
     events: Buffer
     scratch: Buffer
     epoll: npt.NDArray[np.int32]
@@ -278,6 +285,7 @@ def new_connections(
     streams: int = 1024,
     places_kept: int = 0,
     large_bytes: int = 0,
+    tls: bool = False,
 ) -> Connections:
     """State for so many connections and calls at a time. Memory is address space until it is used.
 
@@ -300,7 +308,7 @@ def new_connections(
     state["pool"]["message_bytes_max"] = message_bytes_max
     state["held_bytes_max"] = held_bytes_max
     state["places_kept"] = places_kept
-    state["greeting_ns"] = 5_000_000_000
+    state["greeting_ns"] = 20_000_000_000 if tls else 5_000_000_000  # Handshakes wait their turn.
     state["stall_ns"] = 30_000_000_000
     state["resets_max"] = 5_000
     state["idle_frames_max"] = 50_000
@@ -318,6 +326,7 @@ def new_connections(
         dirty=np.zeros(places + 1, np.int32),
         again=np.zeros(places + 1, np.int32),
         writable=np.zeros(calls + 1, np.int32),
+        ssl=new_openssl(load=tls),
         events=np.zeros(EVENT_BYTES * 512, np.uint8),
         scratch=np.zeros(64, np.uint8),
         epoll=np.full(1, -1, np.int32),

@@ -5,7 +5,7 @@ Every connection is read into the same buffer at the arena's beginning: ``begin_
 behind ``room`` and sent by ``send_some``. Nothing here knows a protocol.
 """
 
-from kvbench.grpc_server import idle
+from kvbench.grpc_server import idle, transport
 from kvbench.grpc_server.grpc_records import (
     ENDING,
     FREE,
@@ -110,6 +110,8 @@ def open_link(connections: Connections, position: int, fd: int, now: int) -> Non
     link["broken"] = 0
     link["bytes_received"] = 0
     link["bytes_sent"] = 0
+    link["context"] = 0
+    link["session"] = 0
     link["name_bytes"] = 0
     state = connections.state[0]
     state["links_open"] += 1
@@ -167,12 +169,10 @@ def begin_read(connections: Connections, position: int, now: int, receive: bool)
     link, state = connections.links[position], connections.state[0]
     got = 0
     if receive and link["unread_bytes"] <= UNREAD_BYTES_MAX - RECV_BYTES:
-        got = libc.recv(int(link["fd"]), libc.address(connections.arena, int(link["unread_bytes"])), RECV_BYTES, 0)
-        if got == 0:
-            return GONE
-        if got < 0:
-            error = libc.errno()
-            return NOTHING if error == libc.EAGAIN or error == libc.EINTR else GONE
+        address = libc.address(connections.arena, int(link["unread_bytes"]))
+        got = transport.receive(connections, link, address, RECV_BYTES)
+        if got <= 0:
+            return NOTHING if got == 0 else GONE
         link["received_ns"] = now
         link["bytes_received"] += got
         state["bytes_received"] += got
@@ -280,12 +280,9 @@ def send_some(connections: Connections, position: int, now: int) -> int:
     left = int(link["tx_end"]) - int(link["tx_start"])
     if left > 0:
         at = libc.address(connections.arena, int(link["tx_at"]) + int(link["tx_start"]))
-        sent = libc.send(int(link["fd"]), at, left, libc.MSG_NOSIGNAL)
+        sent = transport.send(connections, int(link["fd"]), int(link["session"]), at, left)
         if sent < 0:
-            error = libc.errno()
-            if error != libc.EAGAIN and error != libc.EINTR:
-                return GONE
-            sent = 0
+            return GONE
         if sent > 0:
             link["sent_ns"] = now
             link["bytes_sent"] += sent
@@ -314,7 +311,7 @@ def close_link(connections: Connections, position: int) -> None:
     link, state = connections.links[position], connections.state[0]
     if link["state"] == FREE:
         return
-    libc.close(int(link["fd"]))
+    transport.close(connections, int(link["fd"]), int(link["session"]))
     if link["kind"] == GRPC and link["calls"] == 0:
         idle.leave(connections, position)
     if link["unread_at"] >= 0:

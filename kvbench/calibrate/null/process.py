@@ -81,7 +81,7 @@ def main(arguments: list[str] | None = None) -> int:
     """Serve until told to end. Returns the exit code."""
     options = parse(sys.argv[1:] if arguments is None else arguments)
     parent = os.getppid()
-    told = listen_to_signals(signal.SIGTERM, signal.SIGINT, signal.SIGUSR1)
+    signal_fd = listen_to_signals(signal.SIGTERM, signal.SIGINT, signal.SIGUSR1)
     libc.prctl(PR_SET_PDEATHSIG, signal.SIGUSR1, 0, 0, 0)
     try:
         if options.cpu is not None:
@@ -101,7 +101,7 @@ def main(arguments: list[str] | None = None) -> int:
 
     thread = threading.Thread(target=work, daemon=True)
     thread.start()
-    while thread.is_alive() and not told_to_end(told, parent):
+    while thread.is_alive() and not should_end(signal_fd, parent):
         pass
     store(stop, 0, 1)
     thread.join(PARENT_CHECK_S)
@@ -115,18 +115,18 @@ def listen_to_signals(*endings: signal.Signals) -> int:
 
     Whichever thread one is delivered to: numpy's libraries have threads of their own that block none.
     """
-    told, number = os.pipe()
+    signal_fd, number = os.pipe()
     os.set_blocking(number, False)
     signal.set_wakeup_fd(number)
     for ending in endings:
         signal.signal(ending, lambda _number, _frame: None)
-    return told
+    return signal_fd
 
 
-def told_to_end(told: int, parent: int) -> bool:
+def should_end(signal_fd: int, parent: int) -> bool:
     """Wait a little for a signal. The parent's death is SIGUSR1; a parent whose thread ended still lives."""
-    ready, _, _ = select.select([told], [], [], PARENT_CHECK_S)
-    if ready and any(number != signal.SIGUSR1 for number in os.read(told, 64)):
+    ready, _, _ = select.select([signal_fd], [], [], PARENT_CHECK_S)
+    if ready and any(number != signal.SIGUSR1 for number in os.read(signal_fd, 64)):
         return True
     return os.getppid() != parent
 

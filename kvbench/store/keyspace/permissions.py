@@ -15,7 +15,7 @@ from kvbench.wire.protobuf import BYTES, VARINT, next_field
 
 PERMISSION_DENIED, USER_EMPTY = int(StoreError.PERMISSION_DENIED), int(StoreError.USER_EMPTY)
 USER_NOT_FOUND, INVALID_AUTH_TOKEN = int(StoreError.USER_NOT_FOUND), int(StoreError.INVALID_AUTH_TOKEN)
-KEY, END, COMPARE_KEY, DELETE_PREV_KV, LEASE_ID, LEASE_KEYS, ALARM_ACTION = 1, 2, 3, 3, 1, 2, 1
+KEY, END, COMPARE_KEY, LEASE_ID, LEASE_KEYS, ALARM_ACTION = 1, 2, 3, 1, 2, 1
 """Field numbers in requests."""
 
 
@@ -91,7 +91,7 @@ def _may_perform(store: Store, row: int, kind: int, buf: Buffer, at: int, end: i
     if kind == OP_PUT or kind == OP_DELETE_RANGE:
         if not covers(store.auth, row + WRITABLE, buf, key_at, key_end, end_at, end_end):
             return False
-        if _number(buf, at, end, writes.PREV_KV if kind == OP_PUT else DELETE_PREV_KV) == 0:
+        if _number(buf, at, end, writes.PREV_KV if kind == OP_PUT else writes.DELETE_PREV_KV) == 0:
             return True
     return covers(store.auth, row + READABLE, buf, key_at, key_end, end_at, end_end)
 

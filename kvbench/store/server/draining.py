@@ -7,7 +7,7 @@ client is lost.
 """
 
 from kvbench.grpc_server import answers, intake, sockets
-from kvbench.grpc_server.grpc_records import AWARE, DONE, GRPC, OPEN, TOLD, UNKNOWN, Connections
+from kvbench.grpc_server.grpc_records import AWARE, DONE, GRPC, NOTIFIED, OPEN, UNKNOWN, Connections
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.ops.store_errors import StoreError
@@ -74,7 +74,7 @@ def go_on(server: Server, connections: Connections, store: Store, now: int) -> b
             continue
         is_empty = False
         waited = now - int(link["left_ns"])
-        if link["leaving"] == AWARE or (link["leaving"] == TOLD and waited > AWARE_NS):
+        if link["leaving"] == AWARE or (link["leaving"] == NOTIFIED and waited > AWARE_NS):
             if link["calls"] == 0 or end_calls(server, connections, store, position):
                 intake.say_goaway(connections, position, NO_ERROR)
                 link["leaving"] = DONE

@@ -19,6 +19,7 @@ _DROPPED, _RECEIVED, _SENT, _POOL = (int(Figure[n]) for n in ("DROPPED", "BYTES_
 _DISPLACED, _AUTH_VERSION = int(Figure.DISPLACED), int(Figure.AUTH_VERSION)
 _TURNS, _EVENTS, _READY = (int(Figure[n]) for n in ("TURNS", "WATCH_EVENTS", "READY"))
 _STRANGERS, _STRANGER_CODE = int(Figure.STRANGERS), int(Figure.STRANGER_CODE)
+_TLS_FAILURES, _TLS_REASON, _TLS_MISMATCHES = (int(Figure[f"TLS_{n}"]) for n in ("FAILURES", "REASON", "MISMATCHES"))
 _FILE, _NUMBER, _OFFSET, _ERRNO = (int(Figure[f"FAILED_{n}"]) for n in ("FILE", "NUMBER", "OFFSET", "ERRNO"))
 
 
@@ -36,6 +37,9 @@ def publish(server: Server, connections: Connections, member: MemberState) -> No
     store(to, _RECEIVED, int(state["bytes_received"]))
     store(to, _SENT, int(state["bytes_sent"]))
     store(to, _POOL, int(state["pool"]["held"]))
+    store(to, _TLS_REASON, int(state["tls_reason"]))
+    store(to, _TLS_FAILURES, int(state["tls_failures"]))
+    store(to, _TLS_MISMATCHES, int(own["mismatches"]))
     store(to, _TURNS, int(own["turns"]))
     store(to, _EVENTS, int(own["watch_events"]))
     store(to, _STRANGERS, int(own["strangers"]))

@@ -28,11 +28,10 @@ class ClusterMember:
     host: str
     port: int
 
-    @property
-    def url(self) -> str:
+    def url(self, tls: bool) -> str:
         """For clients and for members alike."""
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"http://{host}:{self.port}"
+        return f"{'https' if tls else 'http'}://{host}:{self.port}"
 
 
 @dataclass(frozen=True)

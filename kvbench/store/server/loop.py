@@ -5,11 +5,12 @@ what it has for clients, watchers, other members and the disk goes out. The loop
 or the next tick is due.
 """
 
-from kvbench.grpc_server import answers, idle, intake, sockets, sweep
+from kvbench.grpc_server import answers, idle, intake, sockets, sweep, transport
 from kvbench.grpc_server.grpc_records import ENDING, FREE, GONE, GRPC, HTTP1, NOT_HTTP, OPEN, PEER, UNKNOWN, Connections
 from kvbench.jit import kernel
 from kvbench.net import table
 from kvbench.rt import atomics, libc
+from kvbench.rt.buffer import load_le32
 from kvbench.rt.clock import monotonic_ns
 from kvbench.store.member import compiled_step
 from kvbench.store.member.member_records import CommandKind
@@ -34,6 +35,10 @@ from kvbench.wire.http2_records import NO_ERROR
 
 ACCEPTS_MAX = 64
 """Connections accepted in one turn."""
+HANDSHAKES_MAX = 4
+"""Steps of TLS handshakes in one turn. Each can take a millisecond, and Raft's heartbeats share the thread."""
+TLS_HANDSHAKE = 0x16
+"""The first byte of a TLS connection."""
 WATCHERS_MAX = 512
 """Watchers that have their turn before sockets are looked at again."""
 ADVANCES_MAX = 8
@@ -68,14 +73,26 @@ def classify(server: Server, connections: Connections, member: MemberState, posi
     """See what a new connection speaks. Returns 1: known now; 0: more must come; or a code.
 
     As in etcd, a client is not greeted before this member serves: so it sends its calls to another one meanwhile.
+    A TLS connection comes here twice: with its handshake, and with its first decrypted bytes.
     """
     state, link = connections.state[0], connections.links[position]
     at, stop = int(state["at"]), int(state["stop"])
     if stop - at < 4:
         return 0
-    if link["kept"] == 1 and not peers.is_hello(connections.arena, at):
+    is_peer_tls = load_le32(connections.arena, at) == peers.START_TLS
+    is_peer = is_peer_tls or peers.is_hello(connections.arena, at)
+    if link["kept"] == 1 and not is_peer:
         state["turned_away"] += 1
         return GONE
+    context = int(server.state[0]["peer_context"] if is_peer else server.state[0]["client_context"])
+    starts_tls = is_peer_tls or connections.arena[at] == TLS_HANDSHAKE
+    if starts_tls and context != 0 and link["session"] == 0:
+        at += peers.START_TLS_BYTES if is_peer_tls else 0
+        state["at"] = stop
+        return transport.accept_tls(connections, link, context, libc.address(connections.arena, at), stop - at)
+    if starts_tls or link["context"] != context:
+        server.state[0]["mismatches"] += 1
+        return NOT_HTTP
     if http1.is_http2(connections.arena, at):
         if server.figures[READY] == 0:
             return 0
@@ -85,7 +102,7 @@ def classify(server: Server, connections: Connections, member: MemberState, posi
         link["kind"] = HTTP1
         link["tag"] = -1
         return 1
-    if peers.is_hello(connections.arena, at):
+    if is_peer:
         code = peers.welcome(server, connections, member, position)
         if code == 1 and link["kept"] == 1:
             link["kept"] = 2
@@ -244,6 +261,14 @@ def accept_some(server: Server, connections: Connections, now: int) -> None:
 
 
 @kernel
+def may_handshake(server: Server) -> bool:
+    """Whether a new connection may be read in this turn. If not, epoll reports it again in the next."""
+    state = server.state[0]
+    state["handshakes_left"] -= 1
+    return bool(state["handshakes_left"] >= 0 or (state["client_context"] == 0 and state["peer_context"] == 0))
+
+
+@kernel
 def on_link_event(
     server: Server, connections: Connections, member: MemberState, ring: PythonRing, position: int, mask: int, now: int
 ) -> None:
@@ -257,7 +282,7 @@ def on_link_event(
     if mask & (libc.EPOLLIN | libc.EPOLLHUP | libc.EPOLLERR | libc.EPOLLRDHUP):
         if link["state"] == ENDING or link["blocked"] == 1:
             code = GONE if mask & (libc.EPOLLHUP | libc.EPOLLERR) else 0
-        else:
+        elif link["kind"] != UNKNOWN or may_handshake(server):
             code = read_link(server, connections, member, ring, position, True, now)
     if code < 0:
         drop(server, connections, member, position, code, now)
@@ -427,6 +452,7 @@ def run(server: Server, connections: Connections, member: MemberState, disk: Dis
         state["now_ns"] = now
         connections.state[0]["now_ns"] = now
         state["turns"] += 1
+        state["handshakes_left"] = HANDSHAKES_MAX
         on_events(server, connections, member, disk, ring, happened, now)
         go_on(server, connections, member, ring, now)
         if now >= state["tick_at_ns"]:
@@ -438,7 +464,7 @@ def run(server: Server, connections: Connections, member: MemberState, disk: Dis
         flush_dirty(server, connections, member, now)
         code = int(member.state[0]["failed"])
     figures.publish(server, connections, member)
-    peers.close_all(server, member, now)
+    peers.close_all(server, connections, member, now)
     if code == 0:
         say_goodbye(connections, now)
     sockets.close_all(connections)

@@ -226,6 +226,8 @@ def of_network(sources: Sources) -> Iterator[Family]:
                   int(figure[Figure.TURNED_AWAY]))  # fmt: skip
     yield counter("kvbench_connections_displaced_total", "Idle connections closed to make place for new ones.",
                   int(figure[Figure.DISPLACED]))  # fmt: skip
+    yield counter("kvbench_peers_refused_total", "Refused greetings of other members.", int(figure[Figure.STRANGERS]))
+    yield counter("kvbench_tls_failures_total", "Connections on which TLS failed.", int(figure[Figure.TLS_FAILURES]))
     yield counter("kvbench_connections_dropped_total", "Connections broken off for what the peer did.",
                   int(figure[Figure.DROPPED]))  # fmt: skip
     yield gauge("kvbench_buffer_bytes", "Memory that requests and responses hold now.", int(figure[Figure.POOL_BYTES]))

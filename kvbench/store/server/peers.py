@@ -1,6 +1,6 @@
 """Connections between members: one to each peer for sending, one from each peer for receiving."""
 
-from kvbench.grpc_server import sockets
+from kvbench.grpc_server import sockets, transport
 from kvbench.grpc_server.grpc_records import GONE, PEER, RECV_BYTES, Connections
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
@@ -10,9 +10,12 @@ from kvbench.rt import libc
 from kvbench.rt.buffer import copy, load_le32, store_le32
 from kvbench.store.member.compiled_step import connected, deliver, disconnected
 from kvbench.store.member.state import MemberState
-from kvbench.store.server.server_records import CONNECTED, CONNECTING, IDLE, OUT_TAG, Server, Way
+from kvbench.store.server.server_records import CONNECTED, CONNECTING, HANDSHAKING, IDLE, OUT_TAG, Server, Way
+from kvbench.tls import sessions
 from kvbench.wire import peer as frames
 
+START_TLS, START_TLS_BYTES = int.from_bytes(b"PEER", "little"), 4
+"""Precedes a member's TLS handshake. Members share a port with clients, but not their certificates or their CA."""
 BACKOFF_FIRST_NS = 20_000_000
 BACKOFFS_MAX = 6
 CONNECT_TIMEOUT_NS = 2_000_000_000
@@ -36,8 +39,8 @@ def begin(server: Server, connections: Connections, member: MemberState, now: in
             continue
         if way["state"] == IDLE and now >= way["retry_at_ns"]:
             connect(server, connections, peer, now)
-        elif way["state"] == CONNECTING and now - way["begun_ns"] > CONNECT_TIMEOUT_NS:
-            lose(server, member, peer, now)
+        elif way["state"] != IDLE and way["state"] != CONNECTED and now - way["begun_ns"] > CONNECT_TIMEOUT_NS:
+            lose(server, connections, member, peer, now)
 
 
 @kernel
@@ -72,7 +75,7 @@ def back_off(way: Way, now: int) -> None:
 
 
 @kernel
-def lose(server: Server, member: MemberState, peer: int, now: int) -> None:
+def lose(server: Server, connections: Connections, member: MemberState, peer: int, now: int) -> None:
     """The way to a member broke."""
     way = server.ways[peer]
     if way["state"] == CONNECTED:
@@ -80,7 +83,8 @@ def lose(server: Server, member: MemberState, peer: int, now: int) -> None:
         if now - way["begun_ns"] > LASTING_NS:
             way["failures"] = 0
     if way["fd"] >= 0:
-        libc.close(int(way["fd"]))
+        transport.close(connections, int(way["fd"]), int(way["session"]))
+    way["session"] = 0
     way["fd"] = -1
     way["state"] = IDLE
     back_off(way, now)
@@ -92,20 +96,36 @@ def on_event(server: Server, connections: Connections, member: MemberState, peer
     way = server.ways[peer]
     if way["state"] == IDLE:
         return
-    if way["state"] == CONNECTING:
-        if not greet(server, connections, member, peer, now):
-            lose(server, member, peer, now)
+    if way["state"] != CONNECTED:
+        if not establish(server, connections, member, peer, now):
+            lose(server, connections, member, peer, now)
         return
     if mask & (libc.EPOLLHUP | libc.EPOLLERR | libc.EPOLLRDHUP):
-        lose(server, member, peer, now)
+        lose(server, connections, member, peer, now)
     elif mask & libc.EPOLLOUT:
         send(server, connections, member, peer, now)
 
 
 @kernel
-def greet(server: Server, connections: Connections, member: MemberState, peer: int, now: int) -> bool:
-    """connect() is over: say who speaks. Returns whether it succeeded."""
-    way, state = server.ways[peer], member.state[0]
+def establish(server: Server, connections: Connections, member: MemberState, peer: int, now: int) -> bool:
+    """Continue from connect() through the TLS handshake, if any, to the greeting. Returns False if that failed."""
+    way = server.ways[peer]
+    if way["state"] == CONNECTING and not finish_connect(connections, way):
+        return False
+    if way["state"] == HANDSHAKING:
+        status = sessions.handshake(connections.ssl[0], int(way["session"]))
+        if status == sessions.FAILED:
+            transport.count_failure(connections)
+            return False
+        if status != sessions.DONE:
+            watch(connections, way, peer, libc.EPOLLIN if status == sessions.WANT_READ else libc.EPOLLOUT)
+            return True
+    return greet(server, connections, member, peer, now)
+
+
+@kernel
+def finish_connect(connections: Connections, way: Way) -> bool:
+    """connect() is over: start TLS, if it is configured. Returns False if either failed."""
     fd = int(way["fd"])
     store_le32(connections.scratch, 16, 0)
     store_le32(connections.scratch, 24, 4)
@@ -113,12 +133,23 @@ def greet(server: Server, connections: Connections, member: MemberState, peer: i
     failed = libc.getsockopt(fd, libc.SOL_SOCKET, libc.SO_ERROR, base + 16, base + 24)
     if failed < 0 or load_le32(connections.scratch, 16) != 0:
         return False
-    hello = member.scratch
+    if way["context"] == 0:
+        return True
+    way["state"] = HANDSHAKING
+    way["session"] = sessions.new_client(connections.ssl[0], int(way["context"]), fd, int(way["server_name"]))
+    store_le32(connections.scratch, 0, START_TLS)
+    return way["session"] != 0 and transport.send(connections, fd, 0, base, START_TLS_BYTES) == START_TLS_BYTES
+
+
+@kernel
+def greet(server: Server, connections: Connections, member: MemberState, peer: int, now: int) -> bool:
+    """Say who speaks. Returns whether it succeeded."""
+    way, state, hello = server.ways[peer], member.state[0], member.scratch
     size = frames.write_hello(
         hello, 0, int(state["member"]), peer, int(state["cluster_id"]), int(state["members"]), int(state["boot"]),
         int(way["proof"][0]), int(way["proof"][1]),
     )  # fmt: skip
-    if libc.send(fd, libc.address(hello, 0), size, libc.MSG_NOSIGNAL) != size:
+    if transport.send(connections, int(way["fd"]), int(way["session"]), libc.address(hello, 0), size) != size:
         return False
     way["state"] = CONNECTED
     watch(connections, way, peer, libc.EPOLLRDHUP)
@@ -142,13 +173,10 @@ def send(server: Server, connections: Connections, member: MemberState, peer: in
     if way["state"] != CONNECTED or left == 0:
         return
     at = libc.address(member.outbox, peer * int(member.state[0]["outbox_bytes"]) + int(link["start"]))
-    sent = libc.send(int(way["fd"]), at, left, libc.MSG_NOSIGNAL)
+    sent = transport.send(connections, int(way["fd"]), int(way["session"]), at, left)
     if sent < 0:
-        error = libc.errno()
-        if error != libc.EAGAIN and error != libc.EINTR:
-            lose(server, member, peer, now)
-            return
-        sent = 0
+        lose(server, connections, member, peer, now)
+        return
     link["start"] += sent
     way["bytes_sent"] += sent
     watch(connections, way, peer, libc.EPOLLRDHUP | (libc.EPOLLOUT if sent < left else 0))
@@ -232,14 +260,9 @@ def receive(server: Server, connections: Connections, position: int, now: int) -
         copy(server.areas, base, server.areas, base + start, stop - start)
         start, stop = 0, stop - start
     most = min(4 * RECV_BYTES, int(state["area_bytes"]) - stop)
-    got = libc.recv(int(link["fd"]), libc.address(server.areas, base + stop), most, 0)
-    if got == 0:
-        return GONE
+    got = transport.receive(connections, link, libc.address(server.areas, base + stop), most)
     if got < 0:
-        error = libc.errno()
-        if error != libc.EAGAIN and error != libc.EINTR:
-            return GONE
-        got = 0
+        return GONE
     if got > 0:
         link["received_ns"] = now
     link["bytes_received"] += got
@@ -269,8 +292,8 @@ def deliver_all(server: Server, member: MemberState, area: int, now: int) -> int
 
 
 @kernel
-def close_all(server: Server, member: MemberState, now: int) -> None:
+def close_all(server: Server, connections: Connections, member: MemberState, now: int) -> None:
     """Close the ways to all members."""
     for peer in range(member.state[0]["members"]):
         if server.ways[peer]["state"] != IDLE:
-            lose(server, member, peer, now)
+            lose(server, connections, member, peer, now)

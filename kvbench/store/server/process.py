@@ -46,6 +46,8 @@ from kvbench.store.server.round_trips import RoundTrips
 from kvbench.store.server.server_records import Figure, Server, new_server
 from kvbench.store.server.settings import MemberSettings, from_json
 from kvbench.store.server.signals import Signals
+from kvbench.store.server.tls_setup import install_contexts
+from kvbench.tls.files import CredentialsError
 
 
 class Exit(IntEnum):
@@ -102,7 +104,7 @@ class Member:
     """Everything of a member: made by ``__init__``, ended by ``close``."""
 
     def __init__(self, settings: MemberSettings, folder: Folder, identity: Identity, listener: int) -> None:
-        """No data is read yet. Raises ValueError for a bad password file or certificate."""
+        """No data is read yet. Raises ValueError for a bad password file, CredentialsError for bad TLS files."""
         self.settings, self.folder, self.identity = settings, folder, identity
         self.core: MemberState = new_member(member_config(settings, identity))
         self.disk = Disk(folder, {
@@ -114,6 +116,7 @@ class Member:
         self.connections: Connections = new_connections(
             settings.connections, CALLS, message_bytes_max=message_bytes_max, streams=2 * STREAMS,
             places_kept=MEMBER_PLACES if len(settings.addresses) > 1 else 0, large_bytes=RESPONSE_BYTES_MAX,
+            tls=bool(settings.client_tls.cert or settings.peer_tls.cert),
         )  # fmt: skip
         store = self.core.store
         self.server: Server = new_server(
@@ -125,6 +128,7 @@ class Member:
             len(store.watchers),
             len(store.streams),
         )
+        self._contexts = install_contexts(settings, self.server)
         self.channel = PythonChannel(self.ring)
         self.round_trips = RoundTrips(self.server.ways)
         self.sources = Sources(
@@ -132,7 +136,7 @@ class Member:
             self.connections.durations, self.core.statistics, self.server.ways, settings.quota_bytes,
             sync_durations(self.disk.queues.log), sync_durations(self.disk.queues.snapshots), self.round_trips,
         )  # fmt: skip
-        self.calls = PythonCalls(self.channel, self.sources, partial(folder.path, File.SNAPSHOT))
+        self.calls = PythonCalls(settings, self.channel, self.sources, partial(folder.path, File.SNAPSHOT))
         self.auth = AuthService(settings, self.calls, self.core, self.server.ways)
         self._root_password = settings.root_password()
         self.code: int | None = None
@@ -303,7 +307,7 @@ def start_member(
         raise StartError("told to end before it was ready", exit_code(signals.got))
     try:
         member = Member(settings, folder, identity, listener)
-    except ValueError as error:
+    except (ValueError, CredentialsError) as error:
         raise StartError(str(error), Exit.BAD_CONFIGURATION) from None
     except OSError as error:
         raise StartError(f"no memory for what was asked: {error.strerror}", Exit.BAD_CONFIGURATION) from None

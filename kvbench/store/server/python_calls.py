@@ -18,6 +18,7 @@ from kvbench.store.server.protobuf_writer import content, number, numbers, signe
 from kvbench.store.server.python_channel import Asked, PythonChannel
 from kvbench.store.server.python_ring import ANSWER_SLOTS, Question
 from kvbench.store.server.server_records import Figure
+from kvbench.store.server.settings import MemberSettings
 from kvbench.wire.etcd_methods import Method
 
 SERVING, NOT_SERVING = 1, 2
@@ -31,7 +32,10 @@ SNAPSHOT_PAGE_BYTES = 512
 class PythonCalls:
     """Answers what the loop asks. ``serve`` is called by one thread, whenever the channel's descriptor is readable."""
 
-    def __init__(self, channel: PythonChannel, sources: Sources, snapshot_path: Callable[[int], Path]) -> None:
+    def __init__(
+        self, settings: MemberSettings, channel: PythonChannel, sources: Sources, snapshot_path: Callable[[int], Path]
+    ) -> None:
+        self.settings = settings
         self.channel = channel
         self.sources = sources
         self.snapshot_path = snapshot_path
@@ -92,8 +96,9 @@ class PythonCalls:
 
     def _member_list(self, asked: Asked) -> None:
         numbers(asked.message, (1,))
+        peer_tls, tls = bool(self.settings.peer_tls.cert), bool(self.settings.client_tls.cert)
         members = b"".join(
-            content(2, number(1, one.id) + text(2, one.name) + text(3, one.url) + text(4, one.url))
+            content(2, number(1, one.id) + text(2, one.name) + text(3, one.url(peer_tls)) + text(4, one.url(tls)))
             for one in self.sources.identity.members
         )
         # As in etcd: a list of members has no revision.

@@ -22,7 +22,7 @@ OUT_TAG = 1 << 33
 """epoll's tag of the way to member n is OUT_TAG + n."""
 DISK_TAG, PYTHON_TAG = 1 << 34, 1 << 35
 
-IDLE, CONNECTING, CONNECTED = 0, 1, 2
+IDLE, CONNECTING, CONNECTED, HANDSHAKING = 0, 1, 2, 3
 """States of the way to another member."""
 
 
@@ -39,6 +39,9 @@ class Way(TypedDict):
     bytes_sent: Int64
     bytes_received: Int64  # on the connection that it made
     lost: Int64  # connections that broke, or could not be made
+    context: Int64  # address and server name of its tls.contexts.ClientContext; 0: plain text
+    server_name: Int64
+    session: Int64
     features: Int64  # wire.peer.FEATURES of its latest HELLO
     proof: Annotated[Numbers, np.int64, 2]  # what this member's HELLO to it has to hold
     expected: Annotated[Numbers, np.int64, 2]  # what its HELLO has to hold
@@ -98,6 +101,11 @@ class Figure(IntEnum):
     """Idle connections whose place a newcomer got."""
     AUTH_VERSION = 39
     """Of the table of users and roles; 0: there has never been one."""
+    TLS_FAILURES = 40
+    TLS_REASON = 41
+    """Of the last failure, for tls.library.reason_text."""
+    TLS_MISMATCHES = 42
+    """Connections in plain text where TLS is required, or the reverse."""
 
 
 FIGURES = 64
@@ -111,6 +119,10 @@ class ServerState(TypedDict):
     progress_ns: Int64  # between two notifications of an idle watch that asked for them
     listener: Int64
     disk_fd: Int64
+    client_context: Int64  # address of the TLS context for clients, and for other members; 0: plain text
+    peer_context: Int64
+    handshakes_left: Int64  # in this turn of the loop
+    mismatches: Int64  # connections in plain text where TLS is required, or the reverse
     serving: Int64  # 1: clients are greeted
     accepting: Int64  # 0: the listener is not watched, for lack of descriptors
     busy_head: Int64

@@ -5,11 +5,23 @@ import json
 import os
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 SNAPSHOTS_BY_SIZE, SNAPSHOTS_OFF = -1, 0
 PASSWORD_BYTES_MAX = 1024
 SECRET_NAME = "KVBENCH_CLUSTER_SECRET"
 """In the environment of members that are all started by one process, which no other user can read."""
+
+
+class TlsFiles(NamedTuple):
+    """Paths of PEM files. Without ``cert`` there is no TLS; with ``ca``, whoever connects needs a certificate."""
+
+    cert: str = ""
+    key: str = ""
+    ca: str = ""
+
+
+NO_TLS = TlsFiles()
 
 
 @dataclass(frozen=True)
@@ -35,6 +47,8 @@ class MemberSettings:
     syncs_out_max: int = 1
     election_ms: int = 1000
     heartbeat_ms: int = 100
+    client_tls: TlsFiles = NO_TLS
+    peer_tls: TlsFiles = NO_TLS
     token_ttl_s: int = 300
     root_password_file: str = ""
     """If set, clients are served only while authentication is enabled, and it is enabled with this password."""
@@ -82,4 +96,6 @@ def from_json(text: str) -> MemberSettings:
     fields = json.loads(text)
     for name in ("addresses", "dial_addresses"):
         fields[name] = tuple((host, port) for host, port in fields[name])
+    for name in ("client_tls", "peer_tls"):
+        fields[name] = TlsFiles(*fields[name])
     return MemberSettings(**fields)

@@ -56,7 +56,8 @@ def calls() -> list[tuple[Any, ...]]:
         found += [(Method.LEASE_LEASES,), (Method.LEASE_REVOKE, m.LeaseRevokeRequest(ID=lease))]
     found += [(method, name) for method in (Method.USER_GET, Method.ROLE_GET) for name in (b"app", b"root", b"none")]
     found.append((Method.ALARM, m.AlarmRequest(action="DEACTIVATE", alarm="NOSPACE")))
-    skipped = (Method.AUTH_DISABLE, Method.AUTHENTICATE, Method.WATCH)
+    # Empty requests. Without credentials etcd accepts an empty Txn, and takes the empty name for the caller's own.
+    skipped = (Method.AUTH_DISABLE, Method.AUTHENTICATE, Method.WATCH, Method.TXN, Method.USER_GET)
     return found + [(method,) for method in Method if method not in skipped]
 
 

@@ -61,6 +61,8 @@ class Ran:
         self.code = done.returncode
         self.out = _comparable(done.stdout)
         self.error = re.sub(r"127\.0\.0\.1:\d+", "ADDRESS", (done.stderr.strip().splitlines() or [""])[-1])
+        if self.error.startswith("{"):  # A line of the client's log, with a time and an address in memory.
+            self.error = json.loads(self.error).get("error")
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Ran) and vars(self) == vars(other)

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from kvbench.jit import JIT_ENABLED
 from kvbench.store.log import append, snapshot
 from kvbench.store.log.damage import Damage
-from kvbench.store.log.identity import IDENTITY_BYTES, Identity, pack_identity, unpack_identity
+from kvbench.store.log.identity import AUTH_FORMAT, IDENTITY_BYTES, Identity, pack_identity, unpack_identity
 from kvbench.store.log.log_records import BAD_HEADER, BLANK, NEWER_FORMAT, LogDamage, new_log
 from kvbench.store.log.mark import COPIES, MARK, MARK_BYTES, new_mark, newest_mark, read_mark, write_mark
 from tests.naive.crc32c import crc32c
@@ -118,7 +118,8 @@ def test_an_identity_that_is_not_whole_is_refused() -> None:
     with pytest.raises(Damage, match="a size that it is never given"):
         unpack_identity(data + b"x")
     with pytest.raises(Damage, match="later version"):
-        unpack_identity(data[:8] + b"\x02" + data[9:])
+        unpack_identity(data[:8] + b"\x03" + data[9:])
+    assert unpack_identity(pack_identity(IDENTITY, AUTH_FORMAT)) == IDENTITY
 
 
 def snapshot_of(frames: list[bytes]) -> bytes:

@@ -166,6 +166,17 @@ def test_election_time_outs_are_drawn_anew_from_t_to_2t() -> None:
     assert len({tuple(each) for each in first}) == 5
 
 
+def test_followers_of_a_silent_leader_campaign_in_turn() -> None:
+    """Unlike the paper: whatever timeouts were drawn, the first follower campaigns alone, just after T."""
+    for seed in range(8):
+        cluster = make(3, seed)
+        cluster.elect(0)
+        for _ in range(T + 2):
+            cluster[1].call("tick")
+            cluster[2].call("tick")
+        assert (cluster[1].role, cluster[2].role) == ("PRE_CANDIDATE", "FOLLOWER")
+
+
 # The thesis.
 
 

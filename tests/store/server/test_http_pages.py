@@ -267,7 +267,7 @@ def test_members_of_one_cluster_agree_and_others_differ() -> None:
     one, other = make_identity("t", MEMBERS, 0), make_identity("t", MEMBERS, 2)
     assert (one.cluster_id, one.members) == (other.cluster_id, other.members)
     assert len({member.id for member in one.members} | {one.cluster_id}) == 4
-    assert one.own.url == "http://127.0.0.1:2379"
+    assert one.own.url(tls=False) == "http://127.0.0.1:2379"
     assert make_identity("u", MEMBERS, 0).cluster_id != one.cluster_id
     assert make_identity("t", MEMBERS[::-1], 0).cluster_id != one.cluster_id
 
