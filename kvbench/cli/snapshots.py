@@ -15,12 +15,13 @@ from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeR
 from rich.table import Table
 
 from kvbench.admin.addresses import join_address
-from kvbench.admin.channels import OPTIONS, explain
+from kvbench.admin.channels import OPTIONS, explain, tls_credentials
+from kvbench.admin.credentials import Credentials
 from kvbench.cli import consoles
 from kvbench.cli.serving import QUOTA_GIB_MAX, is_loopback, parse_address, plan_addresses
 from kvbench.config.source import ConfigError
 from kvbench.jit.ahead import SNAPSHOT_READER, compile_ahead
-from kvbench.store.keyspace.keyspace_records import Store
+from kvbench.store.keyspace.keyspace_records import Store, new_store
 from kvbench.store.log.identity import Identity
 from kvbench.store.server import saved_snapshot
 from kvbench.store.server.folder import is_free, write_at, written_aside
@@ -28,10 +29,12 @@ from kvbench.store.server.identity import make_identity
 from kvbench.store.server.saved_snapshot import Report
 from kvbench.store.server.settings import MemberSettings
 from kvbench.targets.running import TargetError
+from kvbench.targets.spec import parse_target
 from kvbench.wire.proto import messages, methods
 
 KEEP_ALIVE = (("grpc.keepalive_time_ms", 10_000), ("grpc.keepalive_timeout_ms", 20_000))
 """A member that stops in the middle of a stream is noticed."""
+LOGIN_TIMEOUT_S = 30
 TOKEN_DIGITS = 12
 """Of the SHA-256, in a new cluster's token."""
 
@@ -49,25 +52,43 @@ def progress(what: str) -> Iterator[Report]:
 def empty_store() -> Store:
     """A store to load into; says when its machine code takes a while."""
     compile_ahead([SNAPSHOT_READER], lambda line: print(f"kvbench: {line}", file=sys.stderr, flush=True))
-    return saved_snapshot.empty_store()
+    return new_store()
 
 
 def save_command(file: Path, endpoint: str) -> None:
     """Save a member's data. Raises TargetError, SnapshotError, ConfigError."""
-    endpoint = join_address(*parse_address(endpoint))
+    endpoint, credentials = parse_endpoint(endpoint)
     aside = file.with_name(f"{file.name}.{os.getpid()}.part")
     try:
         with written_aside(file, aside=aside) as fd, progress("saving") as report:
-            fetch(endpoint, fd, report)
+            fetch(endpoint, credentials, fd, report)
             saved = saved_snapshot.read_saved(aside)
     except OSError as error:
         raise ConfigError(f"cannot write {file}: {error.strerror}") from None
     print(f"saved revision {saved.revision:,} to {file}: {saved.file_bytes:,} bytes, SHA-256 {saved.digest}")
 
 
-def fetch(endpoint: str, fd: int, report: Report) -> None:
+def parse_endpoint(text: str) -> tuple[str, Credentials]:
+    """HOST:PORT, optionally followed by the TLS and user options of an existing target."""
+    if "?" not in text and not text.startswith("https://"):
+        return join_address(*parse_address(text)), Credentials()
+    spec = parse_target(text if "://" in text.partition("?")[0] else f"etcd://{text}")
+    return spec.addresses[0], spec.credentials
+
+
+def log_in(channel: grpc.Channel, credentials: Credentials) -> tuple[tuple[str, str], ...]:
+    """The metadata of calls by the user, if there is one. Raises grpc.RpcError."""
+    if not credentials.user:
+        return ()
+    request = messages.AuthenticateRequest(name=credentials.user, password=credentials.password)
+    response = channel.unary_unary(methods.AUTHENTICATE.path)(request.SerializeToString(), timeout=LOGIN_TIMEOUT_S)
+    return (("token", messages.AuthenticateResponse.FromString(response).token),)
+
+
+def fetch(endpoint: str, credentials: Credentials, fd: int, report: Report) -> None:
     """Write what a member streams to a file. Raises TargetError, OSError."""
-    with grpc.insecure_channel(endpoint, options=(*OPTIONS, *KEEP_ALIVE)) as channel:
+    tls, options = tls_credentials(credentials), (*OPTIONS, *KEEP_ALIVE)
+    with grpc.secure_channel(endpoint, tls, options) if tls else grpc.insecure_channel(endpoint, options) as channel:
         call = channel.unary_stream(
             methods.SNAPSHOT.path,
             request_serializer=messages.SnapshotRequest.SerializeToString,
@@ -75,12 +96,12 @@ def fetch(endpoint: str, fd: int, report: Report) -> None:
         )
         done = left = 0
         try:
-            for response in call(messages.SnapshotRequest()):
+            for response in call(messages.SnapshotRequest(), metadata=log_in(channel, credentials)):
                 write_at(fd, response.blob, done)
                 done, left = done + len(response.blob), response.remaining_bytes
                 report(done, done + left)
         except grpc.RpcError as error:
-            raise TargetError(*explain(error, [endpoint], "saving a snapshot", False)) from None
+            raise TargetError(*explain(error, [endpoint], "saving a snapshot", credentials.uses_tls)) from None
     if left or not done:
         raise TargetError(f"{endpoint} ended the snapshot {left:,} bytes early", "save it again")
 

@@ -5,7 +5,10 @@ import time
 from pathlib import Path
 
 from kvbench.jit import compile_for
+from kvbench.store.log import record_format, recovery, tail
 from kvbench.store.member.member_records import CommandKind
+from kvbench.store.member.state import MemberState
+from kvbench.store.raft import terms
 from kvbench.store.server.identity import Identity, make_identity
 from kvbench.store.server.loop import run
 from kvbench.store.server.process import READY_POLL_S, Member, open_folder, open_listener
@@ -23,6 +26,16 @@ def rehearse(folder: Path) -> None:
         rehearse_start(settings, identity)
 
 
+def compile_repairs(member: MemberState) -> None:
+    """Compile what recovery calls only for a torn or damaged log."""
+    log, buf = member.log, member.scratch
+    compile_for(recovery.recover_records, (log, buf, 0, 0))
+    compile_for(record_format.read_record, (log, 0, 0, 0, buf, 0, 0))
+    compile_for(tail.judge, (log, 0, 0, buf, 0, 0, 0, 0))
+    compile_for(tail.claims_durable, (log, 0, 0, buf, 0, 0, 0, 0))
+    compile_for(terms.truncate, (member.raft, 0))
+
+
 def rehearse_start(settings: MemberSettings, identity: Identity) -> None:
     """Start a member, have it write a snapshot, and end it."""
     listener, _ = open_listener(settings)
@@ -30,6 +43,7 @@ def rehearse_start(settings: MemberSettings, identity: Identity) -> None:
     try:
         member = Member(settings, folder, identity, listener)
         compile_for(run, member.kernels)
+        compile_repairs(member.core)
         member.recover()
         member.start()
         while not member.is_ready and not member.has_ended:

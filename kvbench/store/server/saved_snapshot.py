@@ -16,7 +16,6 @@ from typing import BinaryIO
 
 import numpy as np
 
-from kvbench.jit import compile_for
 from kvbench.jit.records import Buffer
 from kvbench.store.keyspace import hash_kv, snapshot, snapshot_load
 from kvbench.store.keyspace.keyspace_records import NONE, OUT_OF_MEMORY, Store, new_store
@@ -153,23 +152,13 @@ class _Loading:
         return int(state["loaded"]) == 1 and int(state["applied_index"]) == index and len(self.left) == 0
 
 
-def empty_store() -> Store:
-    """A store to load into, with the machine code for it at hand."""
-    store = new_store()
-    buf, stream = np.zeros(8, np.uint8), new_stream()
-    for kernel, arguments in (
-        (snapshot_load.load_some, (store, buf, 0, 0)),
-        (snapshot.snapshot_some, (store, buf, 0, 0)),
-        (hash_kv.hash_some, (store, 0)),
-        (seal_frame, (stream, buf, 0, 0)),
-    ):
-        compile_for(kernel, arguments)
-    return store
-
-
 def compile_reader(folder: Path) -> None:
-    """Compile what reads saved snapshots."""
-    empty_store()
+    """Compile what checks and restores saved snapshots, by restoring an empty store and reading it back."""
+    store = new_store()
+    begin_anew(store, bump_revision=1)
+    restore(folder / "data", {"": Identity(1, 1, 0, (1,))}, store)
+    read_saved(next(folder.glob("data/snapshot/*.snap")), store)
+    hash_of(store)
 
 
 def hash_of(store: Store) -> int:

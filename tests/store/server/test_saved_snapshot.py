@@ -247,7 +247,7 @@ def test_two_who_save_to_one_file_do_not_meet(tmp_path: Path, monkeypatch: pytes
     content, file = saved(tmp_path).read_bytes(), tmp_path / "both.db"
     others = [os.getpid() + 1]
 
-    def fetch(endpoint: str, fd: int, report: Any) -> None:
+    def fetch(endpoint: str, credentials: Any, fd: int, report: Any) -> None:
         os.write(fd, content[:300])
         if others:
             monkeypatch.setattr("os.getpid", partial(int, others.pop()))

@@ -11,7 +11,7 @@ from kvbench.store.auth.model import Access
 from kvbench.store.log.identity import AUTH_FORMAT
 from kvbench.store.server.protobuf_writer import contents
 from kvbench.wire.etcd_methods import Method
-from kvbench.wire.proto import messages, methods
+from kvbench.wire.proto import messages
 from tests.store.auth_client import Caller, permission
 from tests.store.server.members import Members, closing, wait_until
 from tests.store.server.test_released_data import kvbench
@@ -90,8 +90,8 @@ def test_users_survive_a_crash_and_a_restore(members: Members, tmp_path: Path) -
     members.start(0, 1, 2)
     assert [caller.outcome(Method.PUT, key) for caller in callers for key in (b"k", b"l")] == ["OK", DENIED] * 3
 
-    pieces = root.channel.unary_stream(methods.SNAPSHOT.path)(b"", metadata=root.metadata)
-    (tmp_path / "saved").write_bytes(b"".join(contents(piece)[3] for piece in pieces))
+    endpoint = f"{members.sides[0].address}?user=root,password=secret"
+    kvbench("snapshot", "save", str(tmp_path / "saved"), "--endpoint", endpoint)
     kvbench("snapshot", "restore", str(tmp_path / "saved"), f"--data-dir={tmp_path / 'm1'}", "--cluster-token=new")
     with closing(Members(tmp_path, 1, token="new")) as restored:
         [caller] = everywhere(restored, b"kept")
