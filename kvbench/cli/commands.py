@@ -6,6 +6,7 @@ import click
 
 from kvbench import __version__
 from kvbench.cli.paths import UserPath
+from kvbench.cli.serve_security import security_options
 
 CONTEXT = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
 
@@ -402,7 +403,7 @@ def calibrate(
 @click.option("--cluster-token", "token", default="kvbench", show_default=True,
               help="Members of one cluster have the same; another one makes another cluster. Whoever knows it can act"
                    " as a member: where other machines reach --listen, give --peers a long random one.")  # fmt: skip
-@click.option("--insecure", is_flag=True, help="Listen on an address that other machines can reach, without TLS.")
+@security_options
 @click.option("--connections", type=click.IntRange(16, 1_000_000), default=16_384, show_default=True,
               help="Most connections at a time.")  # fmt: skip
 @click.option("--request-bytes", default="1536KiB", show_default=True, metavar="SIZE", help="Largest request.")
@@ -444,7 +445,8 @@ def snapshot() -> None:
 @snapshot.command("save", short_help="Save all data of a running member to FILE.")
 @click.argument("file", type=UserPath(dir_okay=False))
 @click.option("--endpoint", default="127.0.0.1:2379", show_default=True, metavar="HOST:PORT",
-              help="A member of the store; a follower may lag a little behind.")  # fmt: skip
+              help="A member of the store; a follower may lag a little behind. For TLS or a user, append a target's"
+                   " options: HOST:PORT?ca=FILE,cert=FILE,key=FILE,user=NAME.")  # fmt: skip
 def snapshot_save(file: Path, endpoint: str) -> None:
     """Save all data of a running member to FILE: written beside it, checked, and renamed when all is on disk."""
     from kvbench.cli.snapshots import save_command
