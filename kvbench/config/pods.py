@@ -75,6 +75,7 @@ class StoreOptions:
     lifetime_s: float = 0.0
     filled: bool = False
     restart_s: float = 0.0
+    list_page: int = 10_000
     reports: int = 0
     events: int = 0
     lease_s: float = 10.0
@@ -132,6 +133,11 @@ class PodsWorkload:
         return any(event.what != KILL for event in self.events)
 
     @property
+    def restores(self) -> bool:
+        """Whether the store goes back to a backup, so that pods can reappear in an earlier state."""
+        return any(fault.action.name == "restore" for fault in self.faults)
+
+    @property
     def joining(self) -> tuple[int, ...]:
         """Nodes that are not there at first."""
         return tuple(place for event in self.events if event.what == JOIN for place in event.nodes)
@@ -142,12 +148,15 @@ class PodsWorkload:
         if self.options.engine != Engine.KVBENCH:
             # Results of versions that had this engine alone stay comparable.
             scheduler["engine"] = self.options.engine.name.lower()
+        store = asdict(self.store)
+        if not self.store.restart_s:
+            del store["list_page"]
         return {
             "nodes": len(self.nodes),
             "pods": len(self.spec_of),
             "kinds": len(self.specs),
             "scheduler": {**scheduler, "count": self.schedulers, "kills": self.kills},
-            "store": asdict(self.store),
+            "store": store,
             **({"events": [event.described() for event in self.events]} if self.events else {}),
         }
 

@@ -30,17 +30,5 @@ class Deeds:
 
     def claims(self, leading: Share) -> Claims:
         """In the end; ``leading`` has the kubelets' books."""
-        plane, room = leading.plane, int(leading.row["key_room"])
-        entries = plane.entries
-        runs = np.flatnonzero((entries["accepted"] == 1) & (entries["gone"] == 0))
-        names = [
-            bytes(plane.texts[kubelet["name_at"] : kubelet["name_at"] + kubelet["name_bytes"]]).decode()
-            for kubelet in plane.kubelets
-        ]
-        bound = {
-            bytes(plane.keys[at * room : at * room + size]).decode(): names[node]
-            for at, size, node in zip(
-                runs.tolist(), entries["key_bytes"][runs].tolist(), entries["node"][runs].tolist(), strict=True
-            )
-        }
+        bound = leading.pods(leading.plane.entries["accepted"] == 1)
         return Claims(bound, self._accepted, self._deletions)

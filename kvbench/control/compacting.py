@@ -14,12 +14,14 @@ CALL_TIMEOUT_S = 30.0
 class Compactor:
     """A thread that compacts every ``every_s``, up to the revision that ``seen`` gave the time before.
 
-    So every watch is beyond it. What goes wrong is counted: another try follows.
+    So every watch is beyond it. What goes wrong is counted: another try follows. A phase of ``duration_s`` that is too
+    short for two intervals gets one compaction, halfway through.
     """
 
-    def __init__(self, addresses: Sequence[str], every_s: float, seen: Callable[[], int]) -> None:
+    def __init__(self, addresses: Sequence[str], every_s: float, duration_s: float, seen: Callable[[], int]) -> None:
         self._address = addresses[0]
-        self._every_s = every_s
+        self._once = 0 < duration_s < 2 * every_s
+        self._every_s = duration_s / 2 if self._once else every_s
         self._seen = seen
         self._over = threading.Event()
         self.done = 0
@@ -37,6 +39,9 @@ class Compactor:
         before = compacted = 0
         try:
             while not self._over.wait(self._every_s):
+                if self._once:
+                    before = self._seen()
+                    self._over.set()
                 if before > compacted:
                     try:
                         compact(messages.CompactionRequest(revision=before), timeout=CALL_TIMEOUT_S)

@@ -13,9 +13,10 @@ from typing import Any
 from kvbench.check.findings import Verdict
 from kvbench.config.pods import PodsWorkload
 from kvbench.control.history import PODS_MAX, PROBLEMS_MAX, Claims, Followed, Note, Problem, node_in
-from kvbench.control.reading import FAILURES, PODS, of_zookeeper
+from kvbench.control.reading import FAILURES, PODS, has_phase, objects
 from kvbench.load.grpcio.engine import worker_environment
 from kvbench.load.interface import EngineError
+from kvbench.store_kinds import store_kind
 from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec
 
 START_S = 60.0
@@ -25,7 +26,7 @@ JUDGE_S = 600.0
 FAR = 1 << 62
 ENDED = ("Failed", "Unknown")
 NO_HISTORY = (
-    "which nodes pods had in between, and what was deleted, as ZooKeeper keeps no history (how often each pod was"
+    "which nodes pods had in between, and what was deleted, as {why} (how often each pod was"
     " written and its node in the end were checked)"
 )
 
@@ -101,32 +102,34 @@ class Following:
         self._process.wait()
 
 
-def judge_versions(addresses: Sequence[str], claims: Claims, reports: int) -> Followed:
-    """On ZooKeeper, which has no history: whether pods were written as often as one binding takes."""
+def judge_versions(kind: str, addresses: Sequence[str], claims: Claims, reports: int) -> Followed:
+    """Without a history (ZooKeeper, or a restore): whether pods were written as often as one binding takes."""
     begun, cpu_s = time.monotonic(), time.process_time()
     problems: list[Problem] = []
     found: dict[str, str] = {}
     versions = 0
     try:
-        for key, value, writes, created, changed in of_zookeeper(addresses, PODS):
+        for key, value, writes, created, changed in objects(kind, addresses, PODS):
             node = node_in(value)
             if node is None:
                 continue
             found[key] = node
             versions += writes
-            most = 1 + (reports + 1 if node else 0) + any(f'"phase":"{phase}"'.encode() in value for phase in ENDED)
+            most = 1 + (reports + 1 if node else 0) + any(has_phase(value, phase) for phase in ENDED)
             if writes > most:
                 notes = Note(created, ""), Note(changed, node, f"written for the {writes}th time; it is on {node}")
                 problems.append(Problem(f"{key} was written {writes} times; one binding takes {most} at most", notes))
     except FAILURES:
         return Followed(Verdict.UNKNOWN.name.lower(), undecided=("the pods could not be read back",))
+    store = store_kind(kind)
+    why = "a restore discards history" if store.watches_carry_revisions else f"{store.title} keeps no history"
     problems += missing(found, claims)
     return Followed(
         verdict=(Verdict.VIOLATED if problems else Verdict.OK).name.lower(),
         pods=len(found),
         versions=versions,
         violations=tuple(problem.what for problem in problems[:PROBLEMS_MAX]),
-        not_checked=(NO_HISTORY,),
+        not_checked=(NO_HISTORY.format(why=why),),
         duration_s=time.monotonic() - begun,
         cpu_s=time.process_time() - cpu_s,
         proofs=tuple(problem.proof for problem in problems[:PROBLEMS_MAX]),

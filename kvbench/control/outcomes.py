@@ -1,30 +1,52 @@
 """What came of a workload's events: the "events" of the summary's "scheduling"."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
 
+from kvbench.config.pods import PodsWorkload
 from kvbench.config.pods_events import KILL, Event
 from kvbench.control.shares import Share
+from kvbench.stats.outages import Seen
+
+
+class Placings:
+    """When pods were placed: the first and the last time in each step of the timeline."""
+
+    def __init__(self) -> None:
+        self._times_ns = [np.zeros(0, np.int64)]
+
+    def add(self, rows: Seen) -> None:
+        """Take in rows of the timeline."""
+        placed = rows[rows["code"] == 0]
+        self._times_ns += [placed["first_ns"], placed["last_ns"]]
+
+    def longest_gap_s(self, from_s: float, to_s: float) -> float:
+        """The longest time between two moments of the phase in which no pod was placed."""
+        times_s = np.sort(np.concatenate(self._times_ns)) / 1e9
+        return float(np.diff([from_s, *times_s[(from_s < times_s) & (times_s < to_s)], to_s]).max())
 
 
 def outcomes(
-    events: Sequence[Event], leading: Share, followers: Mapping[int, Share], start_ns: int
+    workload: PodsWorkload, leading: Share, followers: Mapping[int, Share], placings: Placings
 ) -> list[dict[str, Any]]:
     """An entry for each event. ``followers``: by event, the scheduler that was started after it."""
-    return [
-        {
-            "what": event.what,
-            "title": event.title,
-            **(
-                of_scheduler(event, followers.get(number))
-                if event.what == KILL
-                else of_nodes(event, leading, number, start_ns)
-            ),
-        }
-        for number, event in enumerate(events)
-    ]
+    start_ns, store = int(leading.row["start_ns"]), workload.store
+    end_s = int(min(leading.row["end_ns"], leading.row["last_ns"]) - start_ns) / 1e9
+    starts_s = [event.at_s for event in workload.events] + [fault.at_s for fault in workload.faults]
+    entries = []
+    for number, event in enumerate(workload.events):
+        if event.what == KILL:
+            entry = of_scheduler(event, followers.get(number))
+        else:
+            entry = of_nodes(event, leading, number, start_ns)
+        # A gap means something only while pods keep arriving.
+        if store.pods_s and store.duration_s and event.at_s < end_s:
+            until_s = min(each for each in (*starts_s, end_s) if each > event.at_s)
+            entry["unavailable_s"] = placings.longest_gap_s(event.at_s, until_s)
+        entries.append({"what": event.what, "title": event.title, **entry})
+    return entries
 
 
 def of_scheduler(event: Event, follower: Share | None) -> dict[str, Any]:

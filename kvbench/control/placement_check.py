@@ -1,6 +1,6 @@
 """Whether pods run where they may, and what the store's history says of them."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kvbench.config.pods import PodsWorkload
@@ -30,7 +30,7 @@ class Judging:
 
     def follow(self) -> None:
         """Have another process watch the pods from now on, where the store has a history."""
-        if self._follows:
+        if self._follows and not self._workload.restores:
             self._following = Following(self._addresses)
 
     def wait(self) -> None:
@@ -46,9 +46,11 @@ class Judging:
         """Remember what the control plane says that it did in a phase."""
         self._deeds.add(result, shares)
 
-    def figures(self, share: Share) -> dict[str, Any]:
-        """The verdicts on a phase that went to its end."""
-        checked = self._look()
+    def figures(self, share: Share, listing: Mapping[str, int] | None) -> dict[str, Any]:
+        """The verdicts on a phase that went to its end. ``listing`` is from ``compare_listing``."""
+        # A scheduler cannot respect pods that a restore has hidden from it.
+        is_blind = self._workload.restores and listing is not None and listing["unlisted"] > 0
+        checked = 0 if is_blind else self._look()
         return {"checked": checked, "broken": self.broken, **self._history(share)}
 
     def _look(self) -> int:
@@ -66,14 +68,14 @@ class Judging:
         return checked
 
     def _history(self, share: Share) -> dict[str, Any]:
-        """"history", if it was asked for."""
+        """ "history", if it was asked for."""
         if not self._follows:
             return {}
         claims = self._deeds.claims(share)
         if self._following is not None:
             found = self._following.judge(claims)
         else:
-            found = judge_versions(self._addresses, claims, self._workload.store.reports)
+            found = judge_versions(self._kind, self._addresses, claims, self._workload.store.reports)
         self.followed = found
         return {"history": {"verdict": found.verdict, "pods": found.pods, "versions": found.versions,
                             "violations": found.violations}}  # fmt: skip

@@ -4,14 +4,16 @@ import time
 from dataclasses import replace
 
 import numpy as np
+import numpy.typing as npt
 
 from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_events import DIE, DRAIN
 from kvbench.config.pods_run import FILL, NODES
 from kvbench.control.plane.loop import run
-from kvbench.control.plane.plane_records import OPERATION_NAMES, POD, Action, PhaseState, Plane
+from kvbench.control.plane.plane_records import BOUND, OPERATION_NAMES, POD, Action, PhaseState, Plane
 from kvbench.control.tables import Store, entries_of, new_plane
 from kvbench.jit.records import Numbers
+from kvbench.load import seen
 from kvbench.load.interface import EngineError
 from kvbench.load.plan import Phase, Plan
 from kvbench.load.threads import CLOSING, OPENING, WORKING, LoopThread, end_ns
@@ -22,7 +24,7 @@ from kvbench.sched.state import Reason
 KEPT = (
     "object_bytes", "head_bytes", "key_room", "buffer_bytes", "node_bytes", "resources", "entries", "buffers", "wide",
     "seed", "schedulers", "connected", "unfit_head", "unfit", "pending", "living_head", "living_tail", "replaced",
-    "synced", "changes_nodes",
+    "synced", "changes_nodes", "listing_ns", "deleted_up_to_ns",
 )  # fmt: skip
 """Of a PHASE: what outlasts it."""
 
@@ -39,7 +41,20 @@ class Share(LoopThread):
         """-1: it does not schedule."""
         self.plane = plane
         self.scheduler = scheduler
+        self.taker = seen.Taker(plane.record.seen)
         self.begun_ns = time.monotonic_ns()
+
+    def pods(self, chosen: npt.NDArray[np.bool_]) -> dict[str, str]:
+        """The keys of the ``chosen`` entries of its cache, each with its node's name, or "" while it has none."""
+        plane, room = self.plane, int(self.row["key_room"])
+        names = [*(node.name for node in self.scheduler.nodes), ""]
+        places = np.flatnonzero(chosen & (plane.entries["gone"] == 0) & (plane.entries["key_bytes"] > 0))
+        entries = plane.entries[places]
+        nodes = np.where(entries["state"] == BOUND, entries["node"], -1)
+        return {
+            bytes(plane.keys[at * room : at * room + size]).decode(): names[node]
+            for at, size, node in zip(places.tolist(), entries["key_bytes"].tolist(), nodes.tolist(), strict=True)
+        }
 
     def run_loop(self) -> None:
         """Run one phase."""
@@ -78,9 +93,12 @@ def operations_of(workload: PodsWorkload, phase: Phase) -> tuple[tuple[str, ...]
         Action.CREATE: True,
         Action.BIND: True,
         Action.REPORT: store.reports > 0,
-        Action.REFUSE: workload.schedulers > 1 or workload.kills_schedulers or workload.changes_nodes,
+        Action.REFUSE: workload.schedulers > 1
+        or workload.kills_schedulers
+        or workload.changes_nodes
+        or bool(workload.faults),
         Action.LEASE: store.lease_s > 0,
-        Action.NODE: store.node_status_s > 0,
+        Action.NODE: store.node_status_s > 0 or workload.changes_nodes,
         Action.DELETE: store.lifetime_s > 0 or store.filled,
         Action.EVICT: workload.options.preemption and len({spec.priority for spec in workload.specs}) > 1,
         Action.EVENT: store.events > 0,
@@ -97,7 +115,9 @@ def operations_of(workload: PodsWorkload, phase: Phase) -> tuple[tuple[str, ...]
         operation_of[kind] = place
     operation_of[-1] = 0 if phase.name == NODES else len(kinds)
     names = tuple(OPERATION_NAMES[kind] for kind in kinds)
-    return names if phase.name == NODES else (*names, POD), operation_of
+    if phase.name == NODES:
+        return names, operation_of
+    return (*names, POD, *(("list_nodes", "list_leases") if store.restart_s else ())), operation_of
 
 
 def reserve(workload: PodsWorkload) -> int:
@@ -140,14 +160,16 @@ def set_phase(share: Share, workload: PodsWorkload, plan: Plan, phase: Phase, pu
         "at_once": store.pods_at_once,
         "reserve": reserve(workload),
         "gap_ns": int(1e9 / phase.rates_ops_s[0]) if phase.rates_ops_s else 0,
+        "pace_ns": plan.pace_ns * (workload.schedulers + workload.kills_schedulers),
         "timeout_ns": int(plan.timeout_s * 1e9),
-        "reports": store.reports,
-        "events": store.events,
+        "reports": store.reports if goes_on else 0,
+        "events": store.events if goes_on else 0,
         "lifetime_ns": int(store.lifetime_s * 1e9),
-        "lease_ns": int(store.lease_s * 1e9),
-        "status_ns": int(store.node_status_s * 1e9),
-        "restart_ns": int(store.restart_s * 1e9) if leads and goes_on else 0,
-        "restart_at_ns": start_ns + int(store.restart_s * 1e9),
+        "leases": (int(store.lease_s * 1e9) if goes_on else 0, 0),
+        "statuses": (int(store.node_status_s * 1e9) if goes_on else 0, 0),
+        # Preemption needs its victims to be in the store first.
+        "prefills": pods and phase.name == FILL and not reserve(workload),
+        "restores": workload.restores,
         "slots": slots,
         "steps": len(plane.steps) if leads and phase.name == MEASURED else 0,
     }
@@ -155,5 +177,5 @@ def set_phase(share: Share, workload: PodsWorkload, plan: Plan, phase: Phase, pu
         plane.phase[name] = value
     plane.shared[:] = 0
     plane.requests["state"] = 0
-    plane.kubelets["writing"] = 0
+    plane.kubelets["writing"] = plane.kubelets["renewing"] = 0
     plane.free_slots[:] = np.arange(slots)[::-1]

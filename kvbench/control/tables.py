@@ -25,7 +25,6 @@ from kvbench.control.plane.plane_records import (
     Replacement,
     Request,
     Spec,
-    Step,
 )
 from kvbench.control.timetable import timetable
 from kvbench.jit.records import Numbers, Table, new_table
@@ -88,7 +87,7 @@ def key_stems(workload: PodsWorkload) -> list[bytes]:
 def entries_of(workload: PodsWorkload) -> int:
     """Pods that a thread has room for. Those of dead nodes stay where they are, beside those that replace them."""
     pods = len(workload.spec_of)
-    return pods + (pods if workload.changes_nodes else pods // 8) + 1000
+    return pods + (pods if workload.changes_nodes or workload.restores else pods // 8) + 1000
 
 
 def new_common() -> Numbers:
@@ -112,7 +111,7 @@ def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, commo
     kubelet = new_kubelets(workload, nodes, texts)
     key_room = -(-max(longest_key(workload), 64 + int(kubelet["name_bytes"].max())) // 8) * 8
     object_bytes = max(store.object_bytes, head_bytes + max(map(len, shared)) + objects.TAIL_BYTES + key_room)
-    buffer_bytes = key_room + -(-object_bytes // 8) * 8
+    buffer_bytes = key_room + -(-max(object_bytes, kubelets.EVENT_BYTES) // 8) * 8
     node_bytes = max(store.node_bytes, int(kubelet["object_bytes"].max()) + 8)
     span = -(-(key_room + node_bytes) // buffer_bytes)
     entries = entries_of(workload)
@@ -134,6 +133,7 @@ def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, commo
         sched=scheduler.state,
         api=api_for(workload, target, slots, buffer_bytes),
         record=new_recorder(1, 0, 1.0),
+        starts=new_recorder(1, 0, 1.0),
         phase=phase,
         shared=np.zeros(SHARED_SLOTS, np.int64),
         common=common,
@@ -160,9 +160,9 @@ def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, commo
         kubelets=kubelet,
         used=np.zeros(len(nodes) * resources, np.int64),
         texts=np.frombuffer(texts.content, np.uint8).copy(),
-        filler=objects.filler(max(store.object_bytes, node_bytes), workload.options.seed),
+        filler=objects.filler(max(buffer_bytes, node_bytes), workload.options.seed),
         refusals=np.zeros(resources + 2, np.int64),
-        steps=timetable(workload.events, places_of(workload, nodes)) if workload.events else new_table(Step, 0),
+        steps=timetable(workload.events, workload.nodes, places_of(workload, nodes)),
         incidents=new_table(Incident, max(len(workload.events), 1)),
         replacements=new_table(Replacement, entries),
         scratch=np.zeros(64, np.uint8),

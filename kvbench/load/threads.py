@@ -118,6 +118,8 @@ class ThreadedEngine(Generic[T]):
         self.phase = phase
         self.retired: list[T] = []
         """Threads that were killed during this phase; their requests still count."""
+        self.helpers: Sequence[LoopThread] = ()
+        """Threads of another kind that run during this phase only."""
         self.stopped_ns = 0
         self._cpu_start_ns = time.process_time_ns()
         self._bytes_start = self._bytes("bytes_sent"), self._bytes("bytes_received")
@@ -125,24 +127,24 @@ class ThreadedEngine(Generic[T]):
         self._total = PhaseTotal(phase.name, operations, self.start_ns)
 
     @property
-    def all_shares(self) -> list[T]:
+    def threads(self) -> list[LoopThread]:
         """Every thread that took part in this phase."""
-        return [*self.shares, *self.retired]
+        return [*self.shares, *self.retired, *self.helpers]
 
     def running(self) -> bool:
         """Whether any thread is still working."""
-        return any(share.is_alive() for share in self.shares)
+        return any(share.is_alive() for share in self.threads)
 
     def stop_phase(self) -> None:
         """Send nothing new and wait for what is in flight; on a second call, stop waiting."""
         self.stopped_ns = self.stopped_ns or time.monotonic_ns()
-        for share in self.shares:
+        for share in self.threads:
             share.shared[SHARED_STOP] = STOP_NOW if share.shared[SHARED_STOP] else STOP_DRAIN
 
     def _join(self) -> None:
-        for share in self.shares:
+        for share in self.threads:
             share.join()
-        for share in self.shares:
+        for share in self.threads:
             share.check()
 
     def _not_connected(self) -> str:
@@ -155,7 +157,7 @@ class ThreadedEngine(Generic[T]):
 
     def _drain(self) -> PhaseResult | None:
         """The seconds that became final since the last call, summed over all threads."""
-        taken = (share.drain.take() for share in self.all_shares if share.drain is not None)
+        taken = (share.drain.take() for share in self.threads if share.drain is not None)
         parts = [part for part in taken if part is not None]
         if not parts:
             return None
@@ -165,14 +167,14 @@ class ThreadedEngine(Generic[T]):
 
     def _counters(self) -> list[int]:
         """The counters that the threads publish, summed."""
-        return [int(each) for each in np.sum([share.shared for share in self.all_shares], axis=0)]
+        return [int(each) for each in np.sum([share.shared for share in self.threads], axis=0)]
 
     def _elapsed_s(self) -> float:
         return max(0, time.monotonic_ns() - self.start_ns) / 1e9
 
     def _result(self, last_sent_ns: int | None = None) -> PhaseResult:
         """The result of a phase that has been joined and drained. ``last_sent_ns`` defaults to the last answer."""
-        result, rows = self._total.result(), [share.row for share in self.all_shares]
+        result, rows = self._total.result(), [share.row for share in self.threads]
         ended = max(int(row["end_reason"]) for row in rows)
         last_ns = max(int(row["last_ns"]) for row in rows)
         sent_ns = last_ns if last_sent_ns is None else last_sent_ns
@@ -181,7 +183,7 @@ class ThreadedEngine(Generic[T]):
             result,
             duration_ns=duration_ns,
             load_ns=load_ns,
-            threads=thread_use(self.all_shares),
+            threads=thread_use(self.threads),
             in_flight_max=sum(int(row["in_flight_max"]) for row in rows),
             reconnects=sum(int(row["reconnects"]) for row in rows),
             cpu_ns=time.process_time_ns() - self._cpu_start_ns,
@@ -193,7 +195,7 @@ class ThreadedEngine(Generic[T]):
 
     def _error_text(self, result: PhaseResult) -> str:
         """Status and message of the last error that came with a message, if the phase has errors of that status."""
-        for share in self.shares:
+        for share in self.threads:
             status, text = etcd.last_error(share.etcd)
             if text and result.errors[:, :, status].any():
                 printable = "".join(letter if letter.isprintable() else " " for letter in text)
@@ -201,7 +203,7 @@ class ThreadedEngine(Generic[T]):
         return ""
 
     def _bytes(self, column: str) -> int:
-        return sum(int(share.net.connections[column].sum()) for share in self.all_shares)
+        return sum(int(share.net.connections[column].sum()) for share in self.threads)
 
 
 def thread_use(shares: Sequence[LoopThread]) -> list[ThreadUse]:

@@ -8,8 +8,10 @@ def sentence(event: Mapping[str, Any]) -> str:
     """One event of the summary's ``scheduling.events``."""
     if event["at_s"] is None:
         return f"{event['title']}: not in this run, which was over before"
-    told = of_scheduler(event) if event["what"] == "kill-scheduler" else of_nodes(event)
-    return f"{event['title']} at {event['at_s']:.1f} s: {'; '.join(told)}"
+    clauses = list(of_scheduler(event) if event["what"] == "kill-scheduler" else of_nodes(event))
+    if "unavailable_s" in event:
+        clauses.append(f"at most {event['unavailable_s']:.2f} s without a pod placed")
+    return f"{event['title']} at {event['at_s']:.1f} s: {'; '.join(clauses)}"
 
 
 def of_scheduler(event: Mapping[str, Any]) -> Iterator[str]:

@@ -70,10 +70,37 @@ def cells(comparison: Comparison, side: Side, phase: str, found: list[Mapping[st
 
 
 def service_levels(levels: Mapping[str, Any]) -> str:
-    """Whether Kubernetes' service levels were kept, and by how much."""
+    """Whether Kubernetes' service levels were kept, with the worst call of each."""
     answer = "yes, within" if all(each["kept"] for each in levels.values()) else "no, not within"
-    parts = [f"{name} {each['p99_s']:.3g} s (at most {each['limit_s']:g} s)" for name, each in levels.items()]
+    parts = [service_level(name, each) for name, each in levels.items()]
     return f"{answer} Kubernetes' service levels; p99 of the worst minute: {', '.join(parts)}"
+
+
+def service_level(name: str, level: Mapping[str, Any]) -> str:
+    """One level. Older results have neither calls nor failures."""
+    notes = [f"at most {level['limit_s']:g} s"]
+    if level.get("failed"):
+        notes.append(f"{level['failed']:,} of {level['calls']:,} failed")
+    if level.get("not_started"):
+        notes.append(f"{level['not_started']:,} never started")
+    p99 = f"{level['p99_s']:.3g} s" if level["p99_s"] else "unknown"
+    return f"{level.get('worst', name)} {p99} ({'; '.join(notes)})"
+
+
+def listing(counts: Mapping[str, int] | None) -> str:
+    """Whether the API server lists what the store has."""
+    if counts is None:
+        return "the store could not be read, so it is unknown whether the API server lists what the store has"
+    labels = {"unlisted": "stored but not listed", "phantom": "listed but not stored", "stale": "on another node"}
+    wrong = [f"{counts[key]:,} {label}" for key, label in labels.items() if counts[key]]
+    if not wrong:
+        return f"the API server lists exactly the {counts['stored']:,} pods that the store has"
+    return f"the API server does NOT list the {counts['stored']:,} pods that the store has: {', '.join(wrong)}"
+
+
+def mismatches(counts: Mapping[str, int] | None) -> tuple[int, bool]:
+    """Sort key for listings: equal, then unknown, then by the number of differences."""
+    return (0, True) if counts is None else (counts["unlisted"] + counts["phantom"] + counts["stale"], False)
 
 
 def time(figure: Figure | None) -> str:
@@ -88,7 +115,7 @@ def percent(share: Share) -> str:
 
 
 def lines(comparison: Comparison) -> Iterator[str]:
-    """What there is to say beside the table, from each target's last repeat."""
+    """What there is to say beside the table, from each target's last repeat; verdicts from its worst."""
     for phase in comparison.phases:
         for side, found in sides(comparison, phase):
             last = found[-1]
@@ -107,8 +134,12 @@ def lines(comparison: Comparison) -> Iterator[str]:
                 )
             for event in last.get("events", ()):
                 yield f"{side.name}, {phase}: {pods_events.sentence(event)}"
+            if "listing" in last:
+                yield f"{side.name}, {phase}: {listing(max((each.get('listing') for each in found), key=mismatches))}"
             if last["service_levels"]:
-                yield f"{side.name}, {phase}: {service_levels(last['service_levels'])}"
+                levels = [each["service_levels"] for each in reversed(found)]
+                worst = max(levels, key=lambda repeat: sum(not level["kept"] for level in repeat.values()))
+                yield f"{side.name}, {phase}: {service_levels(worst)}"
             for each in last["unplaced"][:REASONS_SHOWN]:
                 more = f" and {each['pods'] - 1:,} more" if each["pods"] > 1 else ""
                 yield f"{side.name}, {phase}: {each['first']}{more}: {each['reason']}"

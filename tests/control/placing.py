@@ -6,10 +6,18 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
+from kvbench.admin.credentials import Credentials
+from kvbench.client.dispatch import ETCD
 from kvbench.config.pods import PodsWorkload, load_pods
 from kvbench.config.pods_run import plan_of
 from kvbench.control import reading
 from kvbench.control.engine import ControlEngine
+from kvbench.control.plane.plane_records import Action, Plane
+from kvbench.control.shares import new_share, set_phase
+from kvbench.control.tables import Store, new_common
+from kvbench.load.threads import WORKING
 from kvbench.ops.results import PhaseResult
 from kvbench.targets.running import RunningTarget
 
@@ -22,6 +30,14 @@ def workload(folder: Path, text: str, *settings: str) -> PodsWorkload:
     path = folder / "pods.toml"
     path.write_text(text)
     return load_pods(str(path), settings)
+
+
+def idle_plane(pods: PodsWorkload) -> Plane:
+    """A thread's state at time 0, never connected. All its requests are recorded as one operation."""
+    share = new_share(pods, Store(ETCD, (("127.0.0.1", 1),), Credentials()), new_common(), 0)
+    plan = plan_of(pods)
+    set_phase(share, pods, plan, plan.phases[-1], WORKING, 0)
+    return share.plane._replace(operation_of=np.zeros(len(Action) + 1, np.int64))
 
 
 def place(pods: PodsWorkload, target: RunningTarget) -> tuple[PhaseResult, dict[str, Any]]:

@@ -6,13 +6,10 @@ import numpy as np
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvbench.admin.credentials import Credentials
-from kvbench.client.dispatch import ETCD
 from kvbench.config.pods import load_pods
 from kvbench.control.plane import cache
-from kvbench.control.shares import new_share
-from kvbench.control.tables import Store, new_common
 from kvbench.jit import JIT_ENABLED
+from tests.control.placing import idle_plane
 
 FEW = load_pods("pods-30k-nodes-1k", ("pods.pod.count=1", "nodes.node.count=1"))
 
@@ -21,7 +18,7 @@ FEW = load_pods("pods-30k-nodes-1k", ("pods.pod.count=1", "nodes.node.count=1"))
 @given(steps=st.lists(st.tuples(st.integers(0, 40), st.booleans()), max_size=120), bits=st.integers(0, 6))
 def test_keys_are_found_until_they_are_removed(steps: list[tuple[int, bool]], bits: int) -> None:
     """Few ``bits`` of a hash make many keys begin their search at the same place, near the table's end."""
-    plane = new_share(FEW, Store(ETCD, (("127.0.0.1", 1),), Credentials()), new_common(), 0).plane
+    plane = idle_plane(FEW)
     # A small table, where searches go over its end.
     plane = plane._replace(by_key=np.zeros(64, np.int32))
     known: dict[int, int] = {}

@@ -11,7 +11,7 @@ WORKLOADS, LEFT_OUT = load(())
 
 
 def test_only_what_goes_through_no_store_or_takes_minutes_is_left_out() -> None:
-    left_out = {"pods-openb", "delete-all-restore", "oscon-demo", "rolling-upgrade"}
+    left_out = {"pods-openb", "delete-all-restore", "k8s-restore", "oscon-demo", "rolling-upgrade"}
     assert {*packaged_workloads(), *packaged_pods()} - {each.name for each in WORKLOADS} == left_out
     assert len(LEFT_OUT) == len(left_out) and "which only `kvbench schedule pods-openb" in LEFT_OUT[0]
 

@@ -41,6 +41,9 @@ class Reader(TypedDict):
     stage: Int64  # Stage
     lists: Int64  # how often it had to list
     revision: Int64  # etcd: of the list, later the last one seen
+    resume: Int64  # 1: the next connection watches from ``revision`` without listing
+    error: Int64  # the ErrorCode with which the server refused the last list; 0: none
+    flat: Int64  # ZooKeeper: 1: objects lie directly below the prefix, not in namespaces
     prefix_bytes: Int64  # what is read: text[:prefix_bytes]
     end_bytes: Int64  # etcd: the first key beyond, at text[END_AT:]
     start_bytes: Int64  # where the next page begins, at text[START_AT:]; ZooKeeper: a second folder, or 0
@@ -62,6 +65,8 @@ class Reader(TypedDict):
 
 READER = dtype_of(Reader)
 
+FROM_NOW = -1
+"""As the revision to resume from: whatever the store has reached."""
 TEXT_MAX = 512
 """Longest key."""
 END_AT, START_AT = TEXT_MAX, 2 * TEXT_MAX
@@ -99,6 +104,8 @@ OUTCOMES = 4096
 RX_BYTES = 1 << 18
 PAGE_BYTES = 1 << 22
 """Of a page of the list: many pages take many round trips, and large ones a long time to put together."""
+MESSAGE_BYTES_MAX = 500 << 20
+"""The largest page that memory is reserved for."""
 READ_KEY_BYTES = 256
 """Longest path that ZooKeeper's reader takes."""
 READS_IN_FLIGHT = 4096
@@ -156,12 +163,13 @@ def new_api(
     objects: int,
     prefix: str,
     beside: str = "",
+    page: int = 0,
     user: str = "",
     password: str = "",
 ) -> Api:
     """For ``connections`` that write objects of up to ``object_bytes`` and one that reads all ``objects``, most of them
     of ``listed_bytes``, below ``prefix``, which ends in a slash. ``beside``: another prefix, right before it, whose
-    objects are read as well.
+    objects are read as well. ``page``: objects per page of etcd's lists; 0: as many as PAGE_BYTES hold.
     """
     every = connections + 1
     is_etcd = protocol == ETCD
@@ -183,12 +191,13 @@ def new_api(
         text[START_AT : START_AT + len(folder)], reader["start_bytes"] = list(folder), len(folder)
     # Whatever the objects are, an answer has room in the read buffer.
     many = min(rx_bytes // 2 // object_bytes, READS_AT_ONCE)
-    reader["page"] = max(PAGE_BYTES // listed_bytes if is_etcd else many, 1)
+    reader["page"] = max((page or PAGE_BYTES // listed_bytes) if is_etcd else many, 1)
+    message_bytes = max(object_bytes + TEXT_MAX, min(min(page, objects) * (listed_bytes + 64), MESSAGE_BYTES_MAX))
     return Api(
-        etcd=etcd.new_client(every, slots, object_bytes + TEXT_MAX) if is_etcd else etcd.new_client(1, 1, 1),
+        etcd=etcd.new_client(every, slots, message_bytes) if is_etcd else etcd.new_client(1, 1, 1),
         zookeeper=zookeeper.new_client(1, 1, known)
         if is_etcd
-        else zookeeper.new_client(every, max(2 * slots // connections, READS_IN_FLIGHT), known, user=user,
+        else zookeeper.new_client(every, max(2 * slots // max(connections, 1), READS_IN_FLIGHT), known, user=user,
                                   password=password),
         net=new_net(every, addresses, rx_bytes, tx_bytes, address_step=1),
         reader=reader,

@@ -102,6 +102,7 @@ def lost(api: Api, connection: int, now: int) -> int:
 def write(api: Api, kind: int, expected: int, key_at: int, key_bytes: int, value_at: int, value_bytes: int) -> None:
     """Make ``operations[0]`` a write: CAS of an object at revision ``expected`` (0: it is new), PUT or DELETE.
 
+    On etcd, updates and deletions are kube-apiserver's transactions, whose failure branch reads the key.
     ZooKeeper's paths begin with a slash of their own.
     """
     operation = api.operations[0]
@@ -110,6 +111,7 @@ def write(api: Api, kind: int, expected: int, key_at: int, key_bytes: int, value
     # The step behind the read, which the watch has done; of a put on ZooKeeper, setData of any version.
     operation["step"] = 0 if kind == DELETE else 1
     operation["expected"] = expected
+    operation["limit"] = 1
     operation["key_index"] = 0
     operation["key_at"] = key_at + skipped
     operation["key_bytes"] = key_bytes - skipped

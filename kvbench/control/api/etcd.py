@@ -7,6 +7,7 @@ from kvbench.client.etcd_receive import on_headers
 from kvbench.client.etcd_submit import start_call, start_data
 from kvbench.control.api.api_records import (
     END_AT,
+    FROM_NOW,
     IDLE,
     IN_ARENA,
     IN_RX,
@@ -45,8 +46,12 @@ _KEY, _MOD_REVISION, _VALUE = 1 << 3 | BYTES, 3 << 3 | VARINT, 5 << 3 | BYTES
 
 @kernel
 def begin(api: Api) -> None:
-    """The connection is ready: list everything from the start."""
+    """The connection is ready: resume the watch as an API server does, or list everything from the start."""
     reader = api.reader[0]
+    reader["error"] = 0
+    if reader["resume"] == 1:
+        send_watch(api)
+        return
     reader["stage"] = LISTING
     reader["lists"] += 1
     reader["revision"] = 0
@@ -223,6 +228,7 @@ def on_end(api: Api, outcomes: int) -> int:
         return 0
     reader, outcome = api.reader[0], api.outcomes[0]
     if outcome["kind"] != RANGE or outcome["code"] != 0:
+        reader["error"] = outcome["code"]
         return STREAM_ENDED
     reader["pages"] -= 1
     if reader["pages"] == 0:
@@ -247,9 +253,14 @@ def read_objects(api: Api, buf: Buffer, where: int) -> int:
         elif tag == _EVENT:
             read_event(buf, value, at, found[count], where)
             count += 1
+        elif tag == _HEADER and reader["revision"] == FROM_NOW:
+            reader["revision"] = number_in(buf, value, at, 3)
         elif tag == _CREATED:
             reader["stage"] = WATCHING
+            reader["resume"] = 1
         elif tag == _CANCELED:
+            # Its revision has been compacted away.
+            reader["resume"] = 0
             return STREAM_ENDED
     reader["at"] = at
     if count > 0 and not is_list:

@@ -38,8 +38,6 @@ OBJECT, FOLDER, ROOT = 0, 1, 2
 def begin(api: Api) -> None:
     """The session is open: set the watch, and list all folders."""
     reader = api.reader[0]
-    reader["stage"] = LISTING
-    reader["lists"] += 1
     reader["head"] = 0
     reader["sent"] = 0
     reader["tail"] = 0
@@ -51,7 +49,14 @@ def begin(api: Api) -> None:
         set_watch(api, START_AT, int(reader["start_bytes"]))
         want(api, FOLDER, api.text, START_AT, int(reader["start_bytes"]))
     set_watch(api, 0, size)
-    want(api, ROOT, api.text, 0, size)
+    if reader["resume"] == 1:
+        # Only a first connection can skip the list: ZooKeeper does not replay what a watcher has missed.
+        reader["resume"] = 0
+        reader["stage"] = WATCHING
+        return
+    reader["stage"] = LISTING
+    reader["lists"] += 1
+    want(api, FOLDER if reader["flat"] == 1 else ROOT, api.text, 0, size)
 
 
 @kernel

@@ -1,5 +1,6 @@
 """What follows from each answer of the store."""
 
+from kvbench.client.dispatch import ETCD
 from kvbench.control.plane import cache, creating, informer, kubelets, leaving, placing, requests
 from kvbench.control.plane.plane_records import (
     BIND,
@@ -7,6 +8,7 @@ from kvbench.control.plane.plane_records import (
     CREATE,
     DELETE,
     DRAIN,
+    EVENT,
     EVICT,
     LEASE,
     MARK,
@@ -14,7 +16,6 @@ from kvbench.control.plane.plane_records import (
     REFUSE,
     REPORT,
     STALE,
-    PhaseState,
     Plane,
     Request,
 )
@@ -34,28 +35,17 @@ def handle(plane: Plane, slot: int, code: int, revision: int, now: int) -> None:
     """A request was answered with ``code``; ``revision`` is then the object's."""
     phase, request = plane.phase[0], plane.requests[slot]
     kind, entry, buffer = int(request["kind"]), int(request["entry"]), int(request["buffer"])
-    operation = int(plane.operation_of[kind])
-    phase["requests"] += 1
-    phase["last_ns"] = now
-    scheduled, sent = int(request["scheduled_ns"]), int(request["sent_ns"])
-    if code == 0:
-        recorder.record(plane.record, operation, scheduled, sent, max(now, sent))
-    else:
-        recorder.record_error(plane.record, operation, code, scheduled, now)
-        if code == RESOURCE_EXHAUSTED:
-            phase["full"] = 1
-            phase["stopping"] = max(int(phase["stopping"]), 2)
-            phase["end_reason"] = END_FAILED
-        elif code != COMPARE_FAILED:
-            phase["pause_ns"] = now + PAUSE_NS
-    has_failed = code != 0 and code != COMPARE_FAILED
-    if has_failed and phase["stopping"] < 2 and phase["full"] == 0 and wants_again(kind, request):
-        request["tries"] = max(int(request["tries"]), 0) + 1
+    if code == COMPARE_FAILED and revision == 0 and requests.is_deletion(kind):
+        # The pod is gone already.
+        code = 0
+    record(plane, request, code, now)
+    if code != 0 and phase["stopping"] < 2 and prepare_retry(plane, request, code, revision):
+        request["tries"] += 1
         requests.wait(plane, slot)
         return
     requests.free(plane, slot)
     if kind == CREATE:
-        on_created(phase, request, code)
+        on_created(plane, request, code)
     elif kind == BIND:
         # The buffer is the pod's.
         on_bound(plane, entry, int(request["expected"]), code, now)
@@ -67,12 +57,10 @@ def handle(plane: Plane, slot: int, code: int, revision: int, now: int) -> None:
             spec = int(plane.sched.pods.spec[entry])
             creating.replace(plane, entry, buffer, int(request["key_bytes"]), spec, -1, now)
             return
-    elif kind == REPORT:
-        plane.entries[entry]["requests"] -= 1
-        if code != 0 and code != COMPARE_FAILED:
-            kubelets.settle(plane, entry, now)
     elif kind == LEASE:
-        plane.kubelets[entry]["lease_revision"] = revision if code == 0 else ANY_REVISION
+        plane.kubelets[entry]["renewing"] = 0
+        if code == 0:
+            plane.kubelets[entry]["lease_revision"] = revision
     elif kind == NODE:
         kubelets.on_said(plane, entry, code, revision)
         phase["created"] += phase["nodes"]
@@ -82,24 +70,53 @@ def handle(plane: Plane, slot: int, code: int, revision: int, now: int) -> None:
     elif kind == DRAIN or kind == MARK:
         leaving.on_answer(plane, slot, code, now)
         return
-    elif kind == DELETE:
-        after_deletion(plane, entry)
+    elif kind == DELETE or kind == REPORT:
+        release(plane, entry)
     elif kind == EVICT:
         on_evicted(plane, entry, int(request["for_entry"]), now)
     cache.give_buffer(plane, buffer)
 
 
 @kernel
-def wants_again(kind: int, request: Request) -> bool:
-    """Whether a request that failed for no fault of its own is sent again: else something would be lost for good."""
-    if kind == NODE:
-        return bool(request["expected"] == 0)
-    return kind == CREATE or kind == REFUSE or kind == DELETE or kind == EVICT or kind == DRAIN or kind == MARK
+def record(plane: Plane, request: Request, code: int, now: int) -> None:
+    """Count an answer. A full store ends the phase, and one that is not ready gets a pause."""
+    phase, operation = plane.phase[0], int(plane.operation_of[request["kind"]])
+    phase["requests"] += 1
+    phase["last_ns"] = now
+    scheduled, sent = int(request["scheduled_ns"]), int(request["sent_ns"])
+    if code == 0:
+        recorder.record(plane.record, operation, scheduled, sent, max(now, sent))
+        phase["progress_ns"] = now
+        return
+    requests.count_error(plane, operation, code, scheduled, now)
+    if code == RESOURCE_EXHAUSTED:
+        phase["full"] = 1
+        phase["stopping"] = max(int(phase["stopping"]), 2)
+        phase["end_reason"] = END_FAILED
+    elif code != COMPARE_FAILED and code != requests.NOT_CONNECTED:
+        phase["pause_ns"] = now + PAUSE_NS
 
 
 @kernel
-def on_created(phase: PhaseState, request: Request, code: int) -> None:
+def prepare_retry(plane: Plane, request: Request, code: int, revision: int) -> bool:
+    """Whether to send a failed request again; after a conflict, on the ``revision`` that the failure branch read."""
+    kind = int(request["kind"])
+    if code != COMPARE_FAILED:
+        # A binding is decided anew, an event may be lost, and the next heartbeat replaces this one.
+        return kind != BIND and kind != EVENT and request["heartbeat"] == 0
+    if kind != LEASE and kind != NODE and not requests.is_deletion(kind):
+        return False
+    if plane.api.reader[0]["protocol"] != ETCD or request["expected"] == 0:
+        # There was no failure branch. Try any version on ZooKeeper; on etcd, one that fails and reads.
+        revision = 1 if plane.api.reader[0]["protocol"] == ETCD else ANY_REVISION
+    request["expected"] = revision
+    return True
+
+
+@kernel
+def on_created(plane: Plane, request: Request, code: int) -> None:
     """A pod is there, or its key is taken: by an earlier try whose answer was lost, or by somebody else."""
+    phase = plane.phase[0]
     if request["entry"] != creating.ORIGINAL:
         return
     if code == 0 or (code == COMPARE_FAILED and request["tries"] > 0):
@@ -107,6 +124,10 @@ def on_created(phase: PhaseState, request: Request, code: int) -> None:
     else:
         phase["skipped"] += 1
         phase["foreign"] += 1 if code == COMPARE_FAILED else 0
+        entry = int(request["for_entry"])
+        if entry >= 0 and plane.entries[entry]["revision"] == 0:
+            informer.take_away(plane, entry)
+            cache.forget(plane, entry)
 
 
 @kernel
@@ -131,8 +152,8 @@ def on_bound(plane: Plane, entry: int, expected: int, code: int, now: int) -> No
 
 
 @kernel
-def after_deletion(plane: Plane, entry: int) -> None:
-    """The watch says that a pod is gone; its place is free once no request is under way for it."""
+def release(plane: Plane, entry: int) -> None:
+    """A request about a pod is over. If the pod is gone, its entry may be free now."""
     known = plane.entries[entry]
     known["requests"] -= 1
     if known["gone"] == 1:
@@ -142,7 +163,7 @@ def after_deletion(plane: Plane, entry: int) -> None:
 @kernel
 def on_evicted(plane: Plane, victim: int, entry: int, now: int) -> None:
     """A pod has given way; when it was the last, the one that it gave way to is bound."""
-    after_deletion(plane, victim)
+    release(plane, victim)
     known = plane.entries[entry]
     known["requests"] -= 1
     known["awaits"] -= 1

@@ -4,7 +4,6 @@ from kvbench.control.plane.plane_records import FREE, PENDING, UNFIT, Plane
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.rt.buffer import copy, equal
-from kvbench.rt.hash import hash_bytes
 
 PATIENCE_NS = 1_000_000_000
 
@@ -55,6 +54,7 @@ def add(plane: Plane, hashed: int, keys: Buffer, at: int, size: int) -> int:
     known["living"] = 0
     known["seen"] = 0
     known["fate"] = 0
+    known["restored"] = 0
     return entry
 
 
@@ -82,12 +82,6 @@ def remove(plane: Plane, entry: int) -> None:
     phase = plane.phase[0]
     plane.free_entries[phase["entries"]] = entry
     phase["entries"] += 1
-
-
-@kernel
-def hash_key(keys: Buffer, at: int, size: int) -> int:
-    """What ``find`` and ``add`` want."""
-    return hash_bytes(keys, at, size, 0)
 
 
 @kernel

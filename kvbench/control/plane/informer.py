@@ -32,7 +32,7 @@ def sweep(plane: Plane, lists: int) -> None:
     """A list is complete: what it did not have was deleted while nobody watched."""
     for entry in range(len(plane.entries)):
         known = plane.entries[entry]
-        if known["key_bytes"] > 0 and known["gone"] == 0 and known["seen"] != lists:
+        if known["key_bytes"] > 0 and known["revision"] > 0 and known["gone"] == 0 and known["seen"] != lists:
             on_deleted(plane, entry)
 
 
@@ -50,12 +50,17 @@ def observe_in(plane: Plane, keys: Buffer, values: Buffer, found: Found, lists: 
     entry = cache.find(plane, hashed, keys, key_at, key_bytes)
     if found["deleted"] == 1:
         if entry >= 0:
+            phase["deleted_up_to_ns"] = max(phase["deleted_up_to_ns"], plane.entries[entry]["created_ns"])
             on_deleted(plane, entry)
         return
     at, size, revision = int(found["value_at"]), int(found["value_bytes"]), int(found["revision"])
+    from_backup = phase["restores"] == 1 and phase["listing_ns"] > 0
     if entry >= 0:
-        plane.entries[entry]["seen"] = lists
-        if plane.entries[entry]["revision"] >= revision:
+        known = plane.entries[entry]
+        known["seen"] = lists
+        if from_backup and (known["revision"] > revision or known["gone"] == 1):
+            roll_back(plane, entry)
+        elif known["revision"] >= revision:
             return
     if size == 0:
         return
@@ -78,6 +83,10 @@ def observe_in(plane: Plane, keys: Buffer, values: Buffer, found: Found, lists: 
         plane.sched.pods.spec[entry] = spec
         plane.entries[entry]["created_ns"] = objects.created_ns(values, at)
         plane.entries[entry]["seen"] = lists
+        if from_backup and plane.entries[entry]["created_ns"] <= phase["deleted_up_to_ns"]:
+            # Pods are deleted oldest first, so this one had been deleted.
+            plane.entries[entry]["restored"] = 1
+            phase["issued"] += 1
     known = plane.entries[entry]
     known["revision"] = revision
     if objects.has_failed(values, at):
@@ -86,6 +95,26 @@ def observe_in(plane: Plane, keys: Buffer, values: Buffer, found: Found, lists: 
         on_bound(plane, entry, node, values, at, size, now)
     else:
         on_pending(plane, entry, values, at, size)
+
+
+@kernel
+def roll_back(plane: Plane, entry: int) -> None:
+    """A list shows a pod in an earlier state than the cache has: forget what has happened to it since."""
+    known = plane.entries[entry]
+    vacate(plane, entry)
+    plane.phase[0]["settled"] -= known["settled"]
+    known["state"] = FREE
+    known["settled"] = 0
+    known["gone"] = 0
+    known["restored"] = 1
+
+
+@kernel
+def vacate(plane: Plane, entry: int) -> None:
+    """Take a pod out of the books of its kubelet and of the scheduler."""
+    kubelets.drop(plane, entry)
+    leave_unfit(plane, entry)
+    take_away(plane, entry)
 
 
 @kernel
@@ -112,9 +141,7 @@ def on_deleted(plane: Plane, entry: int) -> None:
         plane.entries[entry]["settled"] = 1
         plane.phase[0]["settled"] += 1
         replacements.close(plane, entry, 0)
-    kubelets.drop(plane, entry)
-    leave_unfit(plane, entry)
-    take_away(plane, entry)
+    vacate(plane, entry)
     plane.entries[entry]["state"] = FREE
     cache.forget(plane, entry)
 
@@ -122,9 +149,7 @@ def on_deleted(plane: Plane, entry: int) -> None:
 @kernel
 def on_failed(plane: Plane, entry: int) -> None:
     """The pod's kubelet has refused it."""
-    kubelets.drop(plane, entry)
-    leave_unfit(plane, entry)
-    take_away(plane, entry)
+    vacate(plane, entry)
     cache.release_buffer(plane, entry)
     plane.entries[entry]["state"] = FAILED
 

@@ -26,7 +26,7 @@ from kvbench.control.plane.plane_records import (
 )
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
-from kvbench.load import recorder
+from kvbench.load import recorder, timeline
 from kvbench.rt.buffer import copy
 
 LEASES, EVENTS = b"/registry/leases/kube-node-lease/", b"/registry/events/"
@@ -45,8 +45,9 @@ _CLOSING = np.frombuffer(CLOSING, np.uint8)
 _RENEWED_BYTES, _LEASE_REST_BYTES, _CLOSING_BYTES = len(RENEWED), len(LEASE_REST), len(CLOSING)
 EVENT_TEXT = b'{"kind":"Event","apiVersion":"v1","reason":"Scheduled","metadata":{"filler":"'
 _EVENT_TEXT, _EVENT_TEXT_BYTES = np.frombuffer(EVENT_TEXT, np.uint8), len(EVENT_TEXT)
-RETRY_NS = 1_000_000
-"""What is due and finds no room is tried again after so long."""
+FILLER = b'","filler":"'
+_FILLER, _FILLER_BYTES = np.frombuffer(FILLER, np.uint8), len(FILLER)
+LEASE_BYTES = 500
 EVENT_BYTES = 700
 """Kubernetes' events have 500 to 1,000."""
 
@@ -112,19 +113,30 @@ def on_bound(plane: Plane, entry: int, values: Buffer, at: int, size: int, now: 
             return
         known["accepted"] = 1
         count(plane, entry, 1)
-        phase["placed"] += 1
-        if kubelet["event"] > 0 and kubelet["state"] == HERE:
-            incident = plane.incidents[int(kubelet["event"]) - 1]
-            incident["first_ns"] = now if incident["first_ns"] == 0 else incident["first_ns"]
-        whole, created = int(plane.operation_of[len(plane.operation_of) - 1]), int(known["created_ns"])
-        recorder.record(plane.record, whole, created, created, max(now, created))
-        for number in range(int(phase["events"])):
-            tell(plane, entry, number, now)
-    if known["reports"] < phase["reports"]:
+        if known["restored"] == 0:
+            count_placed(plane, entry, now)
+    if known["settled"] == 0 and known["restored"] == 0 and known["reports"] < phase["reports"]:
         known["reports"] += 1
         if write(plane, REPORT, objects.RUNNING, entry, values, at, size, now):
             return
+        requests.count_not_sent(plane, REPORT, now, now)
     settle(plane, entry, now)
+
+
+@kernel
+def count_placed(plane: Plane, entry: int, now: int) -> None:
+    """A node has accepted a pod: record how long that took, and write the pod's events."""
+    phase, known = plane.phase[0], plane.entries[entry]
+    kubelet = plane.kubelets[int(known["node"])]
+    phase["placed"] += 1
+    if kubelet["event"] > 0 and kubelet["state"] == HERE:
+        incident = plane.incidents[int(kubelet["event"]) - 1]
+        incident["first_ns"] = now if incident["first_ns"] == 0 else incident["first_ns"]
+    whole, created = int(plane.operation_of[len(plane.operation_of) - 1]), int(known["created_ns"])
+    recorder.record(plane.record, whole, created, created, max(now, created))
+    timeline.succeeded(plane.record.seen, 0, 0, created, now)
+    for number in range(int(phase["events"])):
+        write_event(plane, entry, number, now)
 
 
 @kernel
@@ -137,7 +149,10 @@ def settle(plane: Plane, entry: int, now: int) -> None:
     known["bound_ns"] = now
     phase["settled"] += 1
     replacements.close(plane, entry, now)
-    if phase["lifetime_ns"] > 0 or phase["keep"] > 0:
+    if known["restored"] == 0:
+        created = int(known["created_ns"])
+        recorder.record(plane.starts, 0, created, created, max(now, created))
+    if known["living"] == 0 and (phase["lifetime_ns"] > 0 or phase["keep"] > 0):
         known["living"] = 1
         plane.living[phase["living_tail"] % len(plane.living)] = entry
         phase["living_tail"] += 1
@@ -163,14 +178,22 @@ def write(plane: Plane, kind: int, status: int, entry: int, values: Buffer, at: 
 
 
 @kernel
-def tell(plane: Plane, entry: int, number: int, now: int) -> None:
-    """An event about a pod."""
+def pad(plane: Plane, begin: int, at: int, size: int, seed: int) -> int:
+    """Fill the object at ``arena[begin:at]`` with letters up to ``size`` and close it. Returns its length."""
+    rest = max(begin + size - _CLOSING_BYTES - at, 0)
+    copy(plane.arena, at, plane.filler, seed & (objects.FILLER_PLACES - 1), rest)
+    copy(plane.arena, at + rest, _CLOSING, 0, _CLOSING_BYTES)
+    return at + rest + _CLOSING_BYTES - begin
+
+
+@kernel
+def write_event(plane: Plane, entry: int, number: int, now: int) -> None:
+    """Write an event about a pod."""
     phase = plane.phase[0]
-    if phase["slots"] == 0:
+    if phase["slots"] == 0 or phase["buffers"] == 0:
+        requests.count_not_sent(plane, EVENT, now, now)
         return
     buffer = cache.take_buffer(plane)
-    if buffer < 0:
-        return
     key_at = buffer * int(phase["buffer_bytes"])
     size = int(plane.entries[entry]["key_bytes"]) - _PODS_BYTES
     copy(plane.arena, key_at, _EVENTS, 0, _EVENTS_BYTES)
@@ -180,46 +203,42 @@ def tell(plane: Plane, entry: int, number: int, now: int) -> None:
     end = objects.write_number(plane.arena, end + 1, number)
     begin = key_at + int(phase["key_room"])
     copy(plane.arena, begin, _EVENT_TEXT, 0, _EVENT_TEXT_BYTES)
-    rest = EVENT_BYTES - _EVENT_TEXT_BYTES - _CLOSING_BYTES
-    copy(plane.arena, begin + _EVENT_TEXT_BYTES, plane.filler, now & (objects.FILLER_PLACES - 1), rest)
-    copy(plane.arena, begin + _EVENT_TEXT_BYTES + rest, _CLOSING, 0, _CLOSING_BYTES)
+    pad(plane, begin, begin + _EVENT_TEXT_BYTES, EVENT_BYTES, now)
     requests.prepare(plane, EVENT, -1, buffer, end - key_at, EVENT_BYTES, 0, now)
 
 
 @kernel
-def write_lease(plane: Plane, node: int, now: int) -> bool:
-    """Renew a node's lease, or create it. Returns whether there was room for that."""
+def write_lease(plane: Plane, node: int, due: int) -> int:
+    """Renew a node's lease, or create it. Returns the slot, or -1 if there is no room."""
     phase, kubelet, arena = plane.phase[0], plane.kubelets[node], plane.arena
     if phase["slots"] == 0:
-        return False
+        return -1
     buffer = cache.take_buffer(plane)
     if buffer < 0:
-        return False
+        return -1
     key_at = buffer * int(phase["buffer_bytes"])
     name_at, name_bytes = int(kubelet["name_at"]), int(kubelet["name_bytes"])
     copy(arena, key_at, _LEASES, 0, _LEASES_BYTES)
     copy(arena, key_at + _LEASES_BYTES, plane.texts, name_at, name_bytes)
     begin = key_at + int(phase["key_room"])
     copy(arena, begin, _RENEWED, 0, _RENEWED_BYTES)
-    at = objects.write_fixed(arena, begin + _RENEWED_BYTES, now, objects.DIGITS)
+    at = objects.write_fixed(arena, begin + _RENEWED_BYTES, due, objects.DIGITS)
     copy(arena, at, _LEASE_REST, 0, _LEASE_REST_BYTES)
     at += _LEASE_REST_BYTES
     copy(arena, at, plane.texts, name_at, name_bytes)
-    copy(arena, at + name_bytes, _CLOSING, 0, _CLOSING_BYTES)
-    size = at + name_bytes + _CLOSING_BYTES - begin
+    copy(arena, at + name_bytes, _FILLER, 0, _FILLER_BYTES)
+    size = pad(plane, begin, at + name_bytes + _FILLER_BYTES, LEASE_BYTES, due)
+    kubelet["renewing"] = 1
     revision = int(kubelet["lease_revision"])
-    requests.prepare(plane, LEASE, node, buffer, _LEASES_BYTES + name_bytes, size, revision, now)
-    return True
+    return requests.prepare(plane, LEASE, node, buffer, _LEASES_BYTES + name_bytes, size, revision, due)
 
 
 @kernel
-def write_status(plane: Plane, node: int, now: int) -> bool:
-    """Write a node's object, unless that is under way. Returns whether there was room for it."""
+def write_status(plane: Plane, node: int, due: int) -> int:
+    """Write a node's object. Returns the slot, or -1 if there is no room."""
     phase, kubelet, arena = plane.phase[0], plane.kubelets[node], plane.arena
-    if kubelet["writing"] == 1:
-        return True
     if phase["slots"] == 0 or phase["wide"] == 0:
-        return False
+        return -1
     kubelet["writing"] = 1
     phase["wide"] -= 1
     buffer = int(plane.free_wide[phase["wide"]])
@@ -230,46 +249,9 @@ def write_status(plane: Plane, node: int, now: int) -> bool:
     begin = key_at + int(phase["key_room"])
     copy(arena, begin, plane.texts, int(kubelet["object_at"]), int(kubelet["object_bytes"]))
     nodes.say_state(plane, node, begin)
-    at = begin + int(kubelet["object_bytes"])
-    rest = max(begin + int(phase["node_bytes"]) - _CLOSING_BYTES - at, 0)
-    copy(arena, at, plane.filler, now & (objects.FILLER_PLACES - 1), rest)
-    copy(arena, at + rest, _CLOSING, 0, _CLOSING_BYTES)
-    size = at + rest + _CLOSING_BYTES - begin
+    size = pad(plane, begin, begin + int(kubelet["object_bytes"]), int(phase["node_bytes"]), due)
     revision = int(kubelet["status_revision"])
-    requests.prepare(plane, NODE, node, buffer, _NODES_BYTES + name_bytes, size, revision, now)
-    return True
-
-
-@kernel
-def due_ns(start_ns: int, number: int, every_ns: int, nodes: int) -> int:
-    """When the n-th renewal of all nodes is due: they are spread evenly over the interval."""
-    return start_ns + number // nodes * every_ns + number % nodes * every_ns // nodes
-
-
-@kernel
-def keep_alive(plane: Plane, now: int) -> int:
-    """Renew the leases and node statuses that are due. Returns when the next one is."""
-    phase, count = plane.phase[0], len(plane.kubelets)
-    next_ns = now + 1_000_000_000
-    if phase["lease_ns"] > 0:
-        due = due_ns(int(phase["start_ns"]), int(phase["leases"]), int(phase["lease_ns"]), count)
-        while due <= now:
-            node = int(phase["leases"]) % count
-            if nodes.is_alive(plane, node) and not write_lease(plane, node, now):
-                break
-            phase["leases"] += 1
-            due = due_ns(int(phase["start_ns"]), int(phase["leases"]), int(phase["lease_ns"]), count)
-        next_ns = min(next_ns, max(due, now + RETRY_NS))
-    if phase["status_ns"] > 0:
-        due = due_ns(int(phase["start_ns"]), int(phase["statuses"]), int(phase["status_ns"]), count)
-        while due <= now:
-            node = int(phase["statuses"]) % count
-            if nodes.is_alive(plane, node) and not write_status(plane, node, now):
-                break
-            phase["statuses"] += 1
-            due = due_ns(int(phase["start_ns"]), int(phase["statuses"]), int(phase["status_ns"]), count)
-        next_ns = min(next_ns, max(due, now + RETRY_NS))
-    return next_ns
+    return requests.prepare(plane, NODE, node, buffer, _NODES_BYTES + name_bytes, size, revision, due)
 
 
 @kernel
@@ -280,7 +262,7 @@ def say_changes(plane: Plane, now: int) -> None:
         node = int(phase["unsaid_at"])
         kubelet = plane.kubelets[node]
         if kubelet["unsaid"] == UNSAID and kubelet["writing"] == 0:
-            if not requests.has_room(plane, phase) or not write_status(plane, node, now):
+            if not requests.has_room(plane, phase) or write_status(plane, node, now) < 0:
                 return
             kubelet["unsaid"] = SAYING
             phase["unsaid"] -= 1
@@ -292,7 +274,8 @@ def on_said(plane: Plane, node: int, code: int, revision: int) -> None:
     """A node's object was written, or has to be written again: what follows from a change waits for that."""
     phase, kubelet = plane.phase[0], plane.kubelets[node]
     kubelet["writing"] = 0
-    kubelet["status_revision"] = revision if code == 0 else requests.ANY_REVISION
+    if code == 0:
+        kubelet["status_revision"] = revision
     if kubelet["unsaid"] != SAYING:
         return
     if code == 0:

@@ -26,6 +26,7 @@ from kvbench.control.plane.plane_records import (
 )
 from kvbench.control.plane.requests import COMPARE_FAILED
 from kvbench.jit import kernel
+from kvbench.load.load_records import NEVER_NS
 
 EVERY_NS = 20_000_000
 HELD_NS = 100_000_000
@@ -37,7 +38,7 @@ def look(plane: Plane, now: int) -> int:
     """Go through the pods, if that is due. Returns when it is due again."""
     phase = plane.phase[0]
     if phase["sweep"] == DONE:
-        return nodes.FAR_NS
+        return NEVER_NS
     if now < phase["sweep_ns"]:
         return int(phase["sweep_ns"])
     if phase["sweep_at"] == 0:
@@ -166,9 +167,7 @@ def begun(plane: Plane, entry: int, slot: int) -> None:
 @kernel
 def remove(plane: Plane, entry: int, kind: int, now: int) -> None:
     """Delete a pod."""
-    buffer = cache.take_buffer(plane)
-    key_bytes = requests.key_of(plane, entry, buffer)
-    slot = requests.prepare(plane, kind, entry, buffer, key_bytes, 0, 0, now)
+    slot = requests.delete(plane, kind, entry, cache.take_buffer(plane), now)
     if kind == DRAIN:
         begun(plane, entry, slot)
     else:

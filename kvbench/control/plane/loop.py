@@ -5,15 +5,17 @@ then what creators, scheduler and kubelets make of it, then one system call for 
 """
 
 from kvbench.control.api import calls
-from kvbench.control.api.api_records import WATCHING
+from kvbench.control.api.api_records import LISTING, WATCHING
 from kvbench.control.api.calls import CLOSE, LOST, OPENED, RECEIVE, TAKE, TICK
-from kvbench.control.plane import answers, creating, informer, kubelets, leaving, nodes, placing, requests
+from kvbench.control.plane import answers, creating, heartbeats, informer, kubelets, leaving, nodes, placing, requests
 from kvbench.control.plane.plane_records import (
     COMMON_OVER,
     COMMON_UNFIT,
     DONE,
     HELD,
+    LEASE,
     LIST,
+    NODE,
     SENT,
     SHARED_BOUND,
     SHARED_CONNECTED,
@@ -28,10 +30,13 @@ from kvbench.control.plane.plane_records import (
 from kvbench.jit import kernel
 from kvbench.load import connections, recorder
 from kvbench.load.connections import BROKEN, CONNECTED, RECEIVED, TICK_NS
-from kvbench.load.load_records import END_DURATION, END_STOPPED, SHARED_STOP, STOP_NONE, STOP_NOW
+from kvbench.load.load_records import END_DURATION, END_STOPPED, NEVER_NS, SHARED_STOP, STOP_NONE, STOP_NOW
 from kvbench.net import table
 from kvbench.net.net_records import OPEN, TIMER_TAG
 from kvbench.rt import atomics, clock
+
+OVERDUE_NS = 1_000_000_000
+"""At the end of a phase, what has been due for this long without being issued counts as failed."""
 
 
 @kernel
@@ -68,6 +73,7 @@ def receive(plane: Plane, connection: int, now: int) -> int:
             result = calls.call(plane.api, TAKE, connection, 0, plane.arena, now)
             for position in range(result):
                 informer.observe(plane, plane.api.found[position], now)
+            track_list(plane, now)
         else:
             result = calls.call(plane.api, RECEIVE, connection, 0, plane.arena, now)
             handle_outcomes(plane, result, now)
@@ -114,36 +120,36 @@ def flush(plane: Plane, now: int) -> None:
 def work(plane: Plane, now: int) -> int:
     """What the thread's roles have to do now. Returns when the next of it is due."""
     phase = plane.phase[0]
-    due = creating.FAR_NS
+    due = NEVER_NS
     if phase["opening"] == 1 or phase["closing"] == 1:
         return due
-    if phase["stopping"] == 0 and now >= phase["end_ns"]:
-        phase["stopping"] = 1
-        phase["end_reason"] = max(int(phase["end_reason"]), END_DURATION)
     if phase["schedules"] == 1 and phase["synced"] == 1 and phase["stopping"] < 2:
         placing.place_pending(plane, now)
-    if phase["creates"] == 1 and phase["stopping"] == 0:
+    issues = phase["stopping"] == 0 and now < phase["end_ns"]
+    if phase["creates"] == 1 and issues:
         due = min(due, creating.create_due(plane, now))
-    if phase["nodes"] == 1 and phase["stopping"] == 0:
+    if phase["nodes"] == 1 and issues:
         creating.write_nodes(plane, now)
-    if phase["kubelets"] == 1 and phase["stopping"] == 0:
+    if phase["kubelets"] == 1 and issues:
         due = min(due, nodes.take_steps(plane, now))
         kubelets.say_changes(plane, now)
         due = min(due, leaving.look(plane, now))
-        due = min(due, kubelets.keep_alive(plane, now))
+        due = min(due, heartbeats.send_due(plane, phase["leases"], LEASE, now))
+        due = min(due, heartbeats.send_due(plane, phase["statuses"], NODE, now))
         due = min(due, creating.delete_due(plane, now))
     send(plane, now)
-    return due
+    wind_down(plane, now)
+    return min(due, int(phase["pause_ns"])) if phase["pause_ns"] > now else due
 
 
 @kernel
 def send(plane: Plane, now: int) -> None:
     """Send what is prepared; what cannot be sent has its answer."""
     while True:
-        slot = requests.send(plane, now)
+        slot, code = requests.send(plane, now)
         if slot < 0:
             return
-        answers.handle(plane, slot, -int(plane.requests[slot]["tries"]), 0, now)
+        answers.handle(plane, slot, code, 0, now)
 
 
 @kernel
@@ -163,31 +169,21 @@ def publish(plane: Plane) -> None:
 
 
 @kernel
-def keep_watch(plane: Plane, now: int) -> None:
-    """Time the reader's lists, and have it begin anew where that is asked for, as after an API server's restart."""
+def track_list(plane: Plane, now: int) -> None:
+    """Time the reader's lists. When one is complete, drop the pods that it did not have."""
     phase, reader, operation = plane.phase[0], plane.api.reader[0], int(plane.operation_of[LIST])
-    if phase["opening"] == 1 or phase["closing"] == 1:
-        return
-    if reader["stage"] != WATCHING:
-        if phase["listing_ns"] == 0:
-            phase["listing_ns"] = now
-            if operation >= 0:
-                recorder.offered(plane.record, operation, now)
-                recorder.sent(plane.record, operation)
-        return
-    phase["synced"] = 1
-    if phase["listing_ns"] > 0:
-        since = int(phase["listing_ns"])
+    since = int(phase["listing_ns"])
+    if reader["stage"] == LISTING and since == 0:
+        phase["listing_ns"] = now
+        if operation >= 0:
+            recorder.offered(plane.record, operation, now)
+            recorder.sent(plane.record, operation)
+    elif reader["stage"] == WATCHING and since > 0:
         if operation >= 0:
             recorder.record(plane.record, operation, since, since, now)
         phase["listing_ns"] = 0
+        phase["synced"] = 1
         informer.sweep(plane, int(reader["lists"]))
-    elif phase["restart_ns"] > 0 and now >= phase["restart_at_ns"] and phase["stopping"] == 0:
-        phase["restart_at_ns"] += phase["restart_ns"]
-        before = int(phase["reconnects"])
-        break_connection(plane, int(reader["connection"]), now)
-        # It was meant to.
-        phase["reconnects"] = before
 
 
 @kernel
@@ -195,7 +191,6 @@ def housekeeping(plane: Plane, now: int) -> None:
     """What is done now and then: seconds, counters, connects, time-outs, pings."""
     phase, net = plane.phase[0], plane.api.net
     recorder.roll(plane.record, now)
-    keep_watch(plane, now)
     if phase["retry_ns"] <= now:
         connections.connect_due(net, phase, now)
     if phase["tick_ns"] > now:
@@ -245,6 +240,41 @@ def has_settled(phase: PhaseState, now: int) -> bool:
 
 
 @kernel
+def has_placed_all(phase: PhaseState, now: int) -> bool:
+    """Whether a phase that ends by count has nothing left to do but heartbeats, which never cease."""
+    if phase["creates"] == 0 or phase["endless"] == 1 or phase["next"] < phase["count"]:
+        return False
+    return phase["in_flight"] == phase["heartbeats"] and creating.under_way(phase) <= 0 and has_settled(phase, now)
+
+
+@kernel
+def stop_issuing(plane: Plane, now: int) -> None:
+    """Create no more pods and heartbeats; count those that are overdue."""
+    phase = plane.phase[0]
+    phase["stopping"] = 1
+    phase["end_ns"] = min(int(phase["end_ns"]), now)
+    if phase["creates"] == 1:
+        until_ns = int(phase["end_ns"]) - OVERDUE_NS
+        creating.abandon(plane, until_ns, now)
+        heartbeats.abandon(plane, phase["leases"], LEASE, until_ns, now)
+        heartbeats.abandon(plane, phase["statuses"], NODE, until_ns, now)
+
+
+@kernel
+def wind_down(plane: Plane, now: int) -> None:
+    """Move towards the end of the phase when its time is up or its work is done."""
+    phase = plane.phase[0]
+    if phase["stopping"] == 0 and now >= phase["end_ns"]:
+        phase["end_reason"] = max(int(phase["end_reason"]), END_DURATION)
+        stop_issuing(plane, now)
+    elif phase["stopping"] == 0 and has_placed_all(phase, now):
+        stop_issuing(plane, now)
+    elif phase["stopping"] == 1 and now - max(phase["end_ns"], phase["progress_ns"]) > phase["timeout_ns"]:
+        # The store, the watch or the scheduler is gone: give up on the remaining pods.
+        phase["stopping"] = 2
+
+
+@kernel
 def is_over(plane: Plane, now: int) -> bool:
     """Whether the phase is done."""
     phase, net = plane.phase[0], plane.api.net
@@ -263,13 +293,7 @@ def is_over(plane: Plane, now: int) -> bool:
         return bool(phase["created"] >= phase["count"] or phase["stopping"] > 0)
     if phase["creates"] == 0:
         return atomics.load(plane.common, COMMON_OVER) == 1
-    all_created = phase["stopping"] > 0 or (
-        phase["endless"] == 0 and phase["next"] == phase["count"] and has_settled(phase, now)
-    )
-    if all_created and (creating.under_way(phase) <= 0 or phase["full"] == 1):
-        return True
-    # Pods that nobody decides about: the watch or the scheduler is gone.
-    return bool(phase["stopping"] > 0 and now - max(phase["end_ns"], phase["last_ns"]) > phase["timeout_ns"])
+    return bool(phase["stopping"] == 1 and creating.under_way(phase) <= 0)
 
 
 @kernel
@@ -302,6 +326,7 @@ def run(plane: Plane) -> int:
             wake = min(wake, int(phase["end_ns"]))
         count, now = connections.wait(net, phase, wake, now)
         recorder.roll(plane.record, now)
+        recorder.roll(plane.starts, now)
         handle_events(plane, count, now)
         now = clock.monotonic_ns(scratch)
         housekeeping(plane, now)
@@ -309,4 +334,5 @@ def run(plane: Plane) -> int:
         atomics.store(plane.common, COMMON_OVER, 1)
     publish(plane)
     recorder.finish(plane.record, now)
+    recorder.finish(plane.starts, now)
     return now

@@ -3,9 +3,10 @@
 import numpy as np
 
 from kvbench.control.plane import objects
-from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, SILENT, UNSAID, WANTED, Plane
+from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, NOT_READY, SILENT, UNSAID, WANTED, Plane
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
+from kvbench.load.load_records import NEVER_NS
 from kvbench.rt.buffer import copy, equal
 from kvbench.rt.hash import hash_bytes
 from kvbench.sched import service
@@ -13,12 +14,12 @@ from kvbench.sched.service import CLOSE, OPEN
 
 NODES = b"/registry/minions/"
 _NODES, _NODES_BYTES = np.frombuffer(NODES, np.uint8), len(NODES)
-FAR_NS = 1 << 62
 
 OPENING = b'{"kind":"Node","apiVersion":"v1","spec":{'
 UNREACHABLE = b'{"key":"node.kubernetes.io/unreachable","effect":"NoExecute"}'
+SHUNNED = b'{"key":"node.kubernetes.io/unreachable","effect":"NoSchedule"}'
 CORDONED = b'{"key":"node.kubernetes.io/unschedulable","effect":"NoSchedule"}'
-TAINT_BYTES = max(len(UNREACHABLE), len(CORDONED)) + 1
+TAINT_BYTES = max(len(UNREACHABLE), len(SHUNNED), len(CORDONED)) + 1
 """One taint and a comma."""
 
 
@@ -32,6 +33,7 @@ OPEN_TEXT, GONE, CLOSED = changing(False), changing(False, UNREACHABLE), changin
 _AT, _BYTES = len(OPENING), len(OPEN_TEXT)
 _TAINT_AT = _AT + _BYTES - TAINT_BYTES
 _GONE, _CLOSED = np.frombuffer(GONE, np.uint8), np.frombuffer(CLOSED, np.uint8)
+_SHUNNED = np.frombuffer(changing(False, SHUNNED), np.uint8)
 BRACE = 123
 
 
@@ -50,6 +52,8 @@ def say_state(plane: Plane, node: int, begin: int) -> None:
         return
     if kubelet["state"] == DRAINED:
         copy(arena, begin + _AT, _CLOSED, 0, _BYTES)
+    elif kubelet["state"] == NOT_READY:
+        copy(arena, begin + _AT, _SHUNNED, 0, _BYTES)
     else:
         copy(arena, begin + _AT, _GONE, 0, _BYTES)
     if kubelet["tainted"] == 1:
@@ -119,4 +123,4 @@ def take_steps(plane: Plane, now: int) -> int:
             phase["unsaid"] += 1
         if after == EMPTIED:
             phase["sweep"] = WANTED
-    return FAR_NS
+    return NEVER_NS

@@ -88,8 +88,7 @@ def evict(plane: Plane, entry: int, victims: int, now: int) -> None:
         if buffer < 0 or phase["slots"] == 0:
             phase["left_out"] += 1
             return
-        key_bytes = requests.key_of(plane, victim, buffer)
-        slot = requests.prepare(plane, EVICT, victim, buffer, key_bytes, 0, 0, now)
+        slot = requests.delete(plane, EVICT, victim, buffer, now)
         plane.requests[slot]["for_entry"] = entry
         plane.entries[victim]["requests"] += 1
         plane.entries[entry]["awaits"] += 1

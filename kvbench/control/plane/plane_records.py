@@ -60,6 +60,7 @@ class Entry(TypedDict):
     living: Int32  # 1: its end is planned
     seen: Int32  # the number of the last list that had it
     fate: Int32  # Fate
+    restored: Int32  # 1: a restore brought it back, so its age says nothing about latency
 
 
 ENTRY = dtype_of(Entry)
@@ -117,16 +118,18 @@ class Request(TypedDict):
 
     scheduled_ns: Int64
     sent_ns: Int64
+    queued_ns: Int64  # since when it waits for a connection, rounded up to a tick
     expected: Int64  # revision of the object that it changes; 0: it is new; -1: whatever there is
     state: Int32  # WAITING or SENT; 0: free
     kind: Int32  # Action
     entry: Int32  # the pod, or of LEASE and NODE the node
     buffer: Int32
     connection: Int32
-    for_entry: Int32  # EVICT: who waits for it
+    for_entry: Int32  # EVICT: the pod that waits for it; CREATE: the pod, if it is written with its node
     key_bytes: Int32
     value_bytes: Int32
     tries: Int32
+    heartbeat: Int32  # 1: a periodic LEASE or NODE, which does not keep a phase from ending
 
 
 REQUEST = dtype_of(Request)
@@ -182,6 +185,7 @@ class Kubelet(TypedDict):
     state: Int64  # NodeState
     event: Int64  # the event that changed it last, + 1; 0: none
     unsaid: Int64  # UNSAID: its object has to be written anew, SAYING: it is being written
+    renewing: Int64  # 1: its lease is being written
     writing: Int64  # 1: its object is being written, one write after the other
     closed: Int64  # 1: this thread's scheduler gives it no pods
 
@@ -198,14 +202,16 @@ class NodeState(IntEnum):
     SILENT = 2
     """It has died, which nobody knows."""
     UNREACHABLE = 3
-    """Everybody does."""
+    """It has the NoExecute taint, which its pods tolerate for a while."""
     EMPTIED = 4
     """Its pods are marked for deletion."""
     DRAINED = 5
     """It is cordoned, and its pods are evicted."""
+    NOT_READY = 6
+    """Between SILENT and UNREACHABLE: it has the NoSchedule taint and waits for its turn in its zone."""
 
 
-HERE, ABSENT, SILENT, UNREACHABLE, EMPTIED, DRAINED = (int(state) for state in NodeState)
+HERE, ABSENT, SILENT, UNREACHABLE, EMPTIED, DRAINED, NOT_READY = (int(state) for state in NodeState)
 UNSAID, SAYING = 1, 2
 
 
@@ -262,6 +268,15 @@ class Replacement(TypedDict):
 REPLACEMENT = dtype_of(Replacement)
 WIDE = 64
 """Node objects that can be written at once: they are larger than pods, and have buffers of their own."""
+HEARTBEATS_MAX = 2048
+"""Heartbeats in flight at most, so that pods always find free slots."""
+
+
+class Pulse(TypedDict):
+    """The schedule of one kind of heartbeat."""
+
+    every_ns: Int64  # each node's interval; 0: none are sent
+    next: Int64  # the number of the next one, counted over all nodes
 
 
 class PhaseState(CommonPhase):
@@ -283,6 +298,7 @@ class PhaseState(CommonPhase):
     steps: Int64  # changes of nodes
     changes_nodes: Int64  # 1: nodes come and go, and are watched like pods
     reserve: Int64  # requests that the scheduler leaves free, for pods that give way to others
+    pace_ns: Int64  # least time between two requests (--max-rate); 0: no cap
     gap_ns: Int64  # open loop: between two pods
     object_bytes: Int64
     head_bytes: Int64  # length of the part of an object that changes
@@ -293,9 +309,10 @@ class PhaseState(CommonPhase):
     reports: Int64  # by the kubelet, about each pod
     events: Int64  # about each pod
     lifetime_ns: Int64  # 0: pods stay
-    lease_ns: Int64  # 0: no leases
-    status_ns: Int64
-    restart_ns: Int64  # the reader begins anew so often; 0: never
+    leases: Pulse
+    statuses: Pulse
+    prefills: Int64  # 1: pods are written once, already running on their nodes
+    restores: Int64  # 1: the store may go back to a backup
     seed: Int64
     # How far it is
     next: Int64  # the next pod to be created
@@ -319,10 +336,10 @@ class PhaseState(CommonPhase):
     freed_seen: Int64  # when pods that fit nowhere were last tried again
     retry_unfit_ns: Int64
     unfit_head: Int64
-    restart_at_ns: Int64
+    progress_ns: Int64  # when a request last succeeded
+    deleted_up_to_ns: Int64  # creation time of the youngest pod seen deleted
     listing_ns: Int64  # since when the reader lists; 0: it does not
-    leases: Int64  # renewed so far
-    statuses: Int64
+    heartbeats: Int64  # in flight
     living_head: Int64  # pods whose end is near: a ring
     living_tail: Int64
     decisions: Int64
@@ -336,7 +353,7 @@ class PhaseState(CommonPhase):
     unsent_tail: Int64
     requests: Int64  # answered
     cursor: Int64  # the connection to be tried next
-    pause_ns: Int64  # nothing is sent before this time: the store was not ready
+    pause_ns: Int64  # nothing is sent before this time: the store was not ready, or ``pace_ns``
     full: Int64  # 1: the store has no room left
     step: Int64  # the next change of a node
     unsaid: Int64  # nodes whose objects have to be written
@@ -369,7 +386,8 @@ class Plane(NamedTuple):
     """Its scheduler's view of the nodes and pods"""
     api: Api
     record: Recorder
-    """Replaced for each phase"""
+    starts: Recorder
+    """One operation: pods from creation until reported as running. Both recorders are replaced for each phase"""
     phase: Table[PhaseState]
     """[1]"""
     shared: Numbers
