@@ -10,7 +10,7 @@ from kvbench.artifact.schema import SECOND_NS
 from kvbench.artifact.timeline import Timeline
 from kvbench.ops.errors import outcome_is_unknown
 from kvbench.ops.results import PhaseResult
-from kvbench.stats.outages import Cost, Seen, Span, cost_of, rate_before
+from kvbench.stats.outages import STEP_NS, UNDER_WAY_NS, Cost, Seen, Span, cost_of, rate_before
 
 Event = Mapping[str, Any]
 MARKED_LATE_NS = 5_000_000_000
@@ -106,7 +106,13 @@ def _costs(cost: Cost) -> dict[str, Any]:
 
 def _part(rows: Seen, span: Span) -> dict[str, Any] | None:
     """The same of some of the clients; None when there are none."""
-    if not len(rows):
+    # Clients move between members, so rows from the time of other faults do not show that there are any now.
+    first, last = span.start_ns // STEP_NS, span.limit_ns // STEP_NS
+    steps = np.where(rows["code"] == 0, rows["step"], rows["due"])
+    if not ((rows["step"] > first) & (span.is_last | (steps < last))).any():
         return None
     cost = cost_of(rows, span, None)
-    return {"unavailable_s": cost.unavailable_ns / SECOND_NS, "failed": sum(cost.errors.values())}
+    unavailable_ns = cost.unavailable_ns
+    if not span.is_first and cost.from_ns < span.start_ns - UNDER_WAY_NS:
+        unavailable_ns -= span.start_ns - cost.from_ns
+    return {"unavailable_s": unavailable_ns / SECOND_NS, "failed": sum(cost.errors.values())}

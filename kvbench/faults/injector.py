@@ -18,6 +18,7 @@ from kvbench.load.plan import Phase
 from kvbench.measure.sampler import Sampler
 from kvbench.stats.outages import BEFORE_NS, STEP_NS, Seen
 from kvbench.targets.cluster import LocalCluster
+from kvbench.targets.kubernetes import LocalKubernetes
 from kvbench.targets.running import RunningTarget, TargetError
 
 KEPT_STEPS = (BEFORE_NS + 10_000_000_000) // STEP_NS
@@ -74,9 +75,10 @@ class During:
     @cached_property
     def testbed(self) -> Testbed | None:
         """What faults act on; None if kvbench did not start the servers."""
-        if not isinstance(self.target, LocalCluster):
+        store = self.target.store if isinstance(self.target, LocalKubernetes) else self.target
+        if not isinstance(store, LocalCluster):
             return None
-        return Testbed(self.target, self.target, self.writer.folder, self.seed, self._event)
+        return Testbed(self.target, store, self.writer.folder, self.seed, self._event)
 
     def _follow_restarts(self) -> None:
         for member in list(self.target.members):
@@ -146,8 +148,8 @@ class During:
         self.warnings += schedule.missed
         if go_on and schedule.failure is not None:
             raise schedule.failure
-        if go_on and schedule.has_injected and isinstance(self.target, LocalCluster):
-            self.target.wait_until_whole()
+        if go_on and schedule.has_injected and self.testbed is not None:
+            self.testbed.cluster.wait_until_whole()
 
     def close(self) -> None:
         """The run is over, however it ended."""

@@ -24,12 +24,15 @@ class Batch:
 
     def job_of(self, number: int) -> Job:
         """What creates a pod."""
-        spec = int(self._workload.spec_of[number])
+        # Several tables may call their pods the same.
+        name = f"pod-{number}" if self._is_shared else self._workload.pod_name(number)
+        return self.job_named(name, int(self._workload.spec_of[number]))
+
+    def job_named(self, name: str, spec: int) -> Job:
+        """What creates a pod of one of the workload's kinds."""
         pod = self._workload.specs[spec]
         if spec not in self._texts:
             self._texts[spec] = PodText(pod_object(pod), self._workload.store.object_bytes)
-        # Several tables may call their pods the same.
-        name = f"pod-{number}" if self._is_shared else self._workload.pod_name(number)
         requests = dict(pod.requests)
         key = f"{pod.namespace}/{name}"
         self._requested[key] = requests.get("cpu", 0), requests.get("memory", 0)

@@ -16,6 +16,7 @@ CREATE = 0
 """The position of creations among a tally's operations."""
 AGAIN_S = 0.1
 WAIT_S = 0.05
+TRANSIENT: tuple[int, ...] = (HTTPStatus.TOO_MANY_REQUESTS,)
 CODES = {
     HTTPStatus.UNAUTHORIZED: ErrorCode.UNAUTHENTICATED,
     HTTPStatus.FORBIDDEN: ErrorCode.PERMISSION_DENIED,
@@ -54,17 +55,17 @@ class Creators:
         self, access: Access, tally: Tally, operation: int, objects: int, job_of: Callable[[int], Job], threads: int,
         timeout_s: float, gap_ns: int = 0, end_ns: int = 0, has_room: Callable[[], bool] = lambda: True,
         on_issue: Callable[[Job, int], None] = lambda job, due_ns: None,
-        on_lost: Callable[[Job], None] = lambda job: None,
+        on_lost: Callable[[Job], None] = lambda job: None, transient: tuple[int, ...] = TRANSIENT,
     ) -> None:  # fmt: skip
         """``gap_ns``: between two objects; 0: as fast as ``has_room`` lets them. ``end_ns``: nothing is created later.
 
         ``on_issue`` hears of each object, and when it was due, before it is sent; ``on_lost`` of each that could not be
-        created within ``timeout_s``.
+        created within ``timeout_s``. ``transient``: the 4xx statuses after which it is tried again.
         """
         self._access, self._tally, self._operation = access, tally, operation
         self._count, self._job_of, self._timeout_s = objects, job_of, timeout_s
         self._gap_ns, self._end_ns, self._has_room = gap_ns, end_ns, has_room
-        self._on_issue, self._on_lost = on_issue, on_lost
+        self._on_issue, self._on_lost, self._transient = on_issue, on_lost, transient
         self._lock = threading.Lock()
         self._stopping = False
         self.next = 0
@@ -148,7 +149,7 @@ class Creators:
                     job.after(body)
                 return
             self._tally.failed(self._operation, code or code_of(status), due_ns, now)
-            if 400 <= status < 500 and status != HTTPStatus.TOO_MANY_REQUESTS:
+            if 400 <= status < 500 and status not in self._transient:
                 self.refused = self.refused or message_of(body)
                 self._stopping = True
             if self._stopping or now > begun_ns + self._timeout_s * 1e9:

@@ -6,7 +6,7 @@ did, and what each process took for it, is read before and after the measured ph
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
@@ -17,7 +17,7 @@ from kvbench.control.interface import PodsEngine
 from kvbench.control.manifests import compact
 from kvbench.kubernetes import limits, metrics
 from kvbench.kubernetes.batches import Batch, Requested
-from kvbench.kubernetes.creating import CREATE, Creators, Job
+from kvbench.kubernetes.creating import CREATE, TRANSIENT, Creators, Job
 from kvbench.kubernetes.figures import check, store_requests
 from kvbench.kubernetes.manifests import node_object
 from kvbench.kubernetes.node_use import NodeUse
@@ -30,7 +30,9 @@ from kvbench.load.interface import EngineError, Progress
 from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase, Plan
 from kvbench.ops.results import PhaseResult, ThreadUse
+from kvbench.sched.objects import Node
 from kvbench.sched.use import extent, quartiles
+from kvbench.stats.outages import Seen
 from kvbench.stats.phase_total import PhaseTotal
 from kvbench.stats.verdict import POD
 from kvbench.targets.kubernetes import LocalKubernetes
@@ -44,6 +46,8 @@ OPERATIONS = ("create", POD)
 
 class KubernetesEngine(PodsEngine):
     """Runs the phases of a workload against kube-apiserver."""
+
+    transient_statuses = TRANSIENT
 
     def __init__(self, workload: PodsWorkload, plan: Plan, target: LocalKubernetes) -> None:
         self.workload = workload
@@ -124,9 +128,12 @@ class KubernetesEngine(PodsEngine):
         except Exception as error:
             self._failure = f"{type(error).__name__}: {error}"
 
+    def _initial_nodes(self) -> Sequence[Node]:
+        return self.workload.nodes
+
     def _set_up(self) -> None:
         """Write the nodes one after the other: kube-scheduler's choice among equal nodes depends on their order."""
-        nodes = self.workload.nodes
+        nodes = self._initial_nodes()
 
         def job_of(number: int) -> Job:
             return Job("/api/v1/nodes", compact(node_object(nodes[number])).encode())
@@ -150,6 +157,7 @@ class KubernetesEngine(PodsEngine):
             has_room=lambda: pods.under_way < store.pods_at_once,
             on_issue=pods.created,
             on_lost=pods.was_lost,
+            transient=self.transient_statuses,
         )  # fmt: skip
         creators.start()
         self._await_nodes(creators, pods)
@@ -215,8 +223,7 @@ class KubernetesEngine(PodsEngine):
                     return
                 if now - still_since > STILL_S:
                     still_since, looks = now, looks + 1
-                    found = pending_pods(caller)
-                    pods.unfit = {key: why for key, why in found.items() if why and key in pods.waiting}
+                    pods.note_unfit(pending_pods(caller))
                     if looks > 1 and not creators.running() and pods.under_way == 0:
                         return
         finally:
@@ -280,6 +287,10 @@ class KubernetesEngine(PodsEngine):
             in_flight=0 if nodes else max(self._pods.under_way, 0),
             connected=self.workload.store.connections,
         )
+
+    def seen(self) -> Seen:
+        """When pods got their nodes, and creations failed, since the last call."""
+        return self._tally.take_timeline(OPERATIONS.index(POD), round(1e9 * self.plan.rules.deadline_s))
 
     def running(self) -> bool:
         """Whether the phase goes on."""

@@ -59,6 +59,10 @@ class Pods:
         if self.bound.pop(key, None) is not None:
             self.gone += 1
 
+    def note_unfit(self, pending: dict[str, str]) -> None:
+        """Take in the result of ``watching.pending_pods``."""
+        self.unfit = {key: why for key, why in pending.items() if why and key in self.waiting}
+
     def forget(self, key: str) -> None:
         """The workload itself deletes it."""
         self.waiting.pop(key, None)

@@ -11,6 +11,7 @@ import numpy.typing as npt
 from kvbench.ops.errors import ERROR_CODES
 from kvbench.ops.results import ERROR, HISTOGRAM_COUNT, RESPONSE, SERVICE, WAIT, PhaseResult
 from kvbench.stats import buckets, histograms
+from kvbench.stats.outages import SEEN, STEP_NS, Seen
 
 SECOND_NS = 1_000_000_000
 
@@ -39,6 +40,10 @@ class Tally:
         self.last_sent_ns = 0
         self._lock = threading.Lock()
         self._events = _Events()
+        self._origin_ns = start_ns
+        """The start of the phase; ``start_ns`` may be moved to that of the load."""
+        self._outcomes: list[tuple[int, int, int, int]] = []
+        """For the timeline: (operation, error code or 0, due, ended)."""
 
     def issued(self, operation: int, due_ns: int, sent_ns: int) -> None:
         """A request is sent for the first time."""
@@ -50,12 +55,14 @@ class Tally:
         """A request succeeded."""
         with self._lock:
             self._events.done.append((operation, due_ns, sent_ns, answered_ns))
+            self._outcomes.append((operation, 0, due_ns, answered_ns))
             self.last_ns = max(self.last_ns, answered_ns)
 
     def failed(self, operation: int, code: int, due_ns: int, failed_ns: int) -> None:
         """A request failed with an ErrorCode."""
         with self._lock:
             self._events.failed.append((operation, code, due_ns, failed_ns))
+            self._outcomes.append((operation, code, due_ns, failed_ns))
             self.last_ns = max(self.last_ns, failed_ns)
 
     def take(self, everything: bool = False) -> PhaseResult | None:
@@ -72,6 +79,18 @@ class Tally:
         if not (events.issued or events.done or events.failed):
             return None
         return self._part(events, last_ns)
+
+    def take_timeline(self, operation: int, deadline_ns: int) -> Seen:
+        """One operation's successes since the last call. Failures of any operation count as steps towards it."""
+        with self._lock:
+            outcomes, self._outcomes = self._outcomes, []
+        _, code, due_ns, ended_ns = self._rows([row for row in outcomes if row[0] == operation or row[1]], 4).T
+        rows = np.zeros(len(code), SEEN)
+        rows["operation"], rows["code"], rows["count"] = operation, code, 1
+        rows["first_ns"] = rows["last_ns"] = ended_ns - self._origin_ns
+        rows["step"], rows["due"] = rows["last_ns"] // STEP_NS, (due_ns - self._origin_ns) // STEP_NS
+        rows["late"] = (code == 0) & (ended_ns - due_ns > deadline_ns)
+        return rows
 
     def _second_ns(self, now_ns: int) -> int:
         """When the second began that ``now_ns`` is in."""

@@ -59,9 +59,12 @@ class LocalKubernetes:
         self.warnings = list(store.warnings)
         self.keep_data = False
         self.access = Access("", files.new_token(), self.folder / API_SERVER / "apiserver.crt")
-        self.members = list(store.members)
-        """Those of the store, then the two programs."""
         self._programs: dict[str, tuple[Member, ServerProcess]] = {}
+
+    @property
+    def members(self) -> list[Member]:
+        """Those of the store, then the two programs."""
+        return [*self.store.members, *(member for member, _ in self._programs.values())]
 
     def start(self, progress: Progress, timeout_s: float = START_TIMEOUT_S) -> None:
         """Start both programs, one after the other. Leaves nothing behind when it raises, the store included."""
@@ -93,7 +96,6 @@ class LocalKubernetes:
             address = f"{LOOPBACK}:{port}"
             member = Member(name, address, process.pid, folder, log, process.command, address)
             self._programs[name] = member, process
-            self.members = [*self.store.members, *(member for member, _ in self._programs.values())]
             if self._wait(name, process, lambda address=address: lacks(address), progress, timeout_s):  # type: ignore[misc]
                 return
             if attempt == START_ATTEMPTS:
@@ -133,7 +135,7 @@ class LocalKubernetes:
         token, key = files.write_token(folder, self.access.token), files.write_key(folder)
         return [
             str(self.server.paths[1]),
-            f"--etcd-servers={','.join(f'http://{member.address}' for member in self.store.members)}",
+            f"--etcd-servers={','.join(f'http://{address}' for address in self.store.client_addresses())}",
             f"--bind-address={LOOPBACK}",
             f"--secure-port={port}",
             f"--cert-dir={folder}",

@@ -29,8 +29,11 @@ class RunningTarget(Protocol):
 
     spec: TargetSpec
     version: str
-    members: list[Member]
     warnings: list[str]
+
+    @property
+    def members(self) -> list[Member]:
+        """Its servers at this moment."""
 
     def describe(self) -> dict[str, Any]:
         """The manifest's "target": kind, version, members, snapshots, fsync, exact command lines and settings."""

@@ -71,7 +71,8 @@ def test_a_full_disk_and_a_flipped_bit_are_noticed_and_lose_nothing(kvbench: Sta
     assert command.finish()[0] == 0, command.text
     runs = summary_of(command)["runs"]
     full, flipped = (run["faults"][0] for run in runs)
-    assert "was restarted" in full["outcome"] and full["helper_cores"]["disk supervisor"] > 0
+    assert "was restarted" in full["outcome"] or (kind == "zookeeper" and "(0 of" not in full["outcome"])
+    assert full["helper_cores"]["disk supervisor"] > 0
     assert "rebuilt from its peers" in flipped["outcome"] or (kind != "raft" and "rejoined" in flipped["outcome"])
     assert runs[0]["check"]["verdict"] == "ok"
 

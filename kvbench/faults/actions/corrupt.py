@@ -2,22 +2,18 @@
 
 import random
 import re
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from kvbench.faults.action import SINGLE, Action, OptionError, Resource, option
 from kvbench.faults.actions.kill import start_empty
 from kvbench.faults.injection import Injection
+from kvbench.faults.settling import TIMEOUT_S, wait_until_serving
 from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
 
 FLIP, TEAR = "flip", "tear"
 SECTOR_BYTES = 512
-REJOIN_TIMEOUT_S = 30.0
-STABLE_S = 1.0
-"""How long a restarted member has to serve before it counts as having rejoined."""
-POLL_S = 0.1
 _REPORT = re.compile(r"\b(crc|checksum|corrupt|damage|torn|repair|partial|unmarshal|proto:)", re.IGNORECASE)
 
 
@@ -85,31 +81,17 @@ def _restart(injection: Injection, position: int) -> str:
     assert output is not None
     start = output.stat().st_size
     cluster.start_member(position)
-    problem = _wait_for_rejoin(injection, position)
+    has_rejoined = wait_until_serving(injection, position)
     if injection.aborted:
         return ""
     # The name of the results folder may well contain "corrupt".
     lines = output.read_bytes()[start:].decode(errors="replace").replace(f"{cluster.folder}/", "").splitlines()
     report = next((line for line in lines if _REPORT.search(line)), "")
     injection.details["reported"] = report[:500]
-    if not problem:
+    if has_rejoined:
         return f"{name} reported the damage and rejoined" if report else f"{name} rejoined without a warning"
+    ending = cluster.how_ended(cluster.members[position])
+    problem = f"refused to run ({ending})" if ending else f"did not rejoin within {TIMEOUT_S:g} s"
     cluster.end_members([position])
     start_empty(cluster, position)
     return f"{name} {'reported the damage, ' if report else ''}{problem} and was rebuilt from its peers"
-
-
-def _wait_for_rejoin(injection: Injection, position: int) -> str:
-    """Returns "" once the member serves, or else what it did instead."""
-    cluster = injection.cluster
-    member = cluster.members[position]
-    started = unready_at = time.monotonic()
-    while not injection.aborted and time.monotonic() < started + REJOIN_TIMEOUT_S:
-        if ending := cluster.how_ended(member):
-            return f"refused to run ({ending})"
-        if not cluster.is_serving(member):
-            unready_at = time.monotonic()
-        elif time.monotonic() > unready_at + STABLE_S:
-            return ""
-        time.sleep(POLL_S)
-    return f"did not rejoin within {REJOIN_TIMEOUT_S:g} s"

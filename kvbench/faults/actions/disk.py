@@ -1,19 +1,15 @@
 """``disk-slow``, ``disk-full`` and ``disk-error``: delay or fail the syncs of members' data."""
 
 import errno
-import time
 from dataclasses import dataclass
 from typing import ClassVar
 
 from kvbench.faults.action import Action, OptionError, Resource, option
 from kvbench.faults.injection import Injection
+from kvbench.faults.settling import wait_until_serving
 from kvbench.targets.intercept import DISK
 from kvbench.targets.intercept.disk import why_not_supervised
 from kvbench.targets.spec import TargetSpec
-
-EXIT_TIMEOUT_S = 10.0
-"""How long after the repair a member that saw a failed sync may still be shutting down."""
-POLL_S = 0.05
 
 
 @dataclass(frozen=True)
@@ -54,7 +50,7 @@ class DiskSlow(DiskAction):
 
 @dataclass(frozen=True)
 class DiskFull(DiskAction):
-    """Stores exit when a sync fails, so undoing the fault restarts them."""
+    """Most servers exit when a sync fails, so undoing the fault restarts them."""
 
     name = "disk-full"
     summary = "Fails every sync with ENOSPC."
@@ -68,9 +64,8 @@ class DiskFull(DiskAction):
     def run(self, injection: Injection) -> None:
         with injection.cluster.may_exit(injection.members):
             failed = _hold_impaired(injection, error=self.error)
-            deadline = time.monotonic() + EXIT_TIMEOUT_S
             injection.outcome = ", ".join(
-                _recover(injection, member, count, deadline)
+                _recover(injection, member, count)
                 for member, count in zip(injection.members, failed, strict=True)
                 if not injection.aborted
             )
@@ -100,12 +95,12 @@ def _hold_impaired(injection: Injection, delay_s: float = 0.0, error: int = 0) -
     return [disks.repair(node) for node in nodes]
 
 
-def _recover(injection: Injection, position: int, failed_syncs: int, deadline: float) -> str:
+def _recover(injection: Injection, position: int, failed_syncs: int) -> str:
     """Restart a member if it exited. Returns what happened to it."""
     cluster = injection.cluster
     member = cluster.members[position]
-    while failed_syncs and not cluster.how_ended(member) and time.monotonic() < deadline and not injection.aborted:
-        time.sleep(POLL_S)
+    if failed_syncs:
+        wait_until_serving(injection, position)
     ending = cluster.how_ended(member)
     if not ending:
         return f"{member.name} kept running ({failed_syncs:,} of its syncs failed)"
