@@ -12,18 +12,22 @@ import click
 from kvbench.cli import consoles
 from kvbench.cli.failures import tell
 from kvbench.config.pods_run import load_for_run
+from kvbench.config.rate_cap import capped
 from kvbench.config.workload import ConfigError, Workload, with_load
 from kvbench.run.checks import check_cpus, hide_password, parse_targets
 from kvbench.run.display import make_display
+from kvbench.run.distributing import with_workers
 from kvbench.run.engines import CONTROL
 from kvbench.run.interleave import FailedRun, RunOutcome, run_all
 from kvbench.run.request import RunRequest
+from kvbench.run.stop_rules import parse_stop_rule
 
 
 def run_command(
     *, workload: str, targets: tuple[str, ...], settings: tuple[str, ...], out: Path | None, as_json: bool,
     engine: str, load_threads: int | None, load_cpus: str | None, seed: int | None, yes: bool,
-    data: Path | None = None, live: bool | None = None, live_port: int = 0, **rest: object,
+    data: Path | None = None, live: bool | None = None, live_port: int = 0, max_rate: float | None = None,
+    stop_if: tuple[str, ...] = (), workers: str | None = None, **rest: object,
 ) -> int:  # fmt: skip
     """Carry out one ``kvbench run``. Returns the exit code."""
     drawn = secrets.randbelow(2**31) if seed is None else seed
@@ -38,13 +42,17 @@ def run_command(
             )
         engine = CONTROL
     loaded = with_load(found, threads=load_threads, cpus=parse_cpus(load_cpus), seed=drawn)
+    loaded = replace(loaded, plan=capped(loaded.plan, max_rate or 0.0))
     request = make_request(loaded, targets, out, engine, drawn, rest)
+    request = replace(request, stop_rules=tuple(map(parse_stop_rule, stop_if)))
     if data is not None:
-        request = replace(request, data=data.expanduser().absolute())
+        request = replace(request, data=data.absolute())
     if not yes:
         confirm(request)
     is_live = (loaded.live or live_port > 0) if live is None else live
-    outcome = run_live(request, live_port) if is_live else run_all(request, make_display())
+    display = make_display()
+    with with_workers(request, workers, display) as request:
+        outcome = run_live(request, live_port) if is_live else run_all(request, display)
     show(request, outcome, as_json)
     return int(outcome.exit_code)
 
@@ -105,8 +113,10 @@ def confirm(request: RunRequest) -> None:
     if not existing or not sys.stdin.isatty():
         return
     prefix = request.workload.plan.keys.prefix
+    cap = request.workload.plan.max_rate_ops_s
+    pace = f"with up to {cap:,g} requests/s" if cap else "as hard as the workload says"
     click.confirm(
-        f'This loads {", ".join(existing)} as hard as the workload says, under the prefix "{prefix}". Go on?',
+        f'This loads {", ".join(existing)} {pace}, under the prefix "{prefix}". Go on?',
         abort=True,
         err=True,
     )

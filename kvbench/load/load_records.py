@@ -93,6 +93,8 @@ class PhaseState(CommonPhase):
     shares: Int64
     share: Int64
     think_ns: Int64
+    pace_ns: Int64  # closed loop under a rate cap: the least interval between this thread's requests
+    paced_ns: Int64  # the earliest due time that no client has taken yet
     last_slot: Int64  # the slot whose request was issued last
     used: Int64  # slots from this one on were never used in this phase
     free: Int64  # open loop: how many slots are free

@@ -2,7 +2,8 @@
 
 import time
 from collections import deque
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError
@@ -15,6 +16,7 @@ from kvbench.measure.sampler import Sampler
 from kvbench.ops.results import RESPONSE, PhaseResult
 from kvbench.run.interrupt import Interruption
 from kvbench.run.request import Display, ExitCode, PhaseView, RunFailure
+from kvbench.run.stop_rules import StopMonitor, StopRule
 from kvbench.stats import histograms, percentiles, verdict
 from kvbench.targets.running import RunningTarget, TargetError
 
@@ -48,6 +50,9 @@ class PhaseLoop:
     """Of the plan's requests."""
     during: During | None = None
     """What is broken meanwhile."""
+    stop_rules: Sequence[StopRule] = ()
+    lost_workers: Mapping[str, str] = field(default_factory=dict)
+    """With ``--workers``: those that have failed and why, kept up to date by the engine."""
 
     def carry_out(self, phase: Phase) -> PhaseResult:
         """Run one phase and write its result, whole or cut short. Raises RunFailure when it was cut short.
@@ -70,6 +75,8 @@ class PhaseLoop:
                 running = self.engine.running()
                 progress, part = self.engine.poll()
                 watch.keep(part)
+                watch.check_workers()
+                watch.check_stop_rules(progress, part)
                 watch.note()
                 if self.during is not None:
                     watch.disturb(self.during)
@@ -103,6 +110,8 @@ class _Watch:
         self.phase = phase
         self.pods = loop.engine if isinstance(loop.engine, PodsEngine) else None
         self.failure: RunFailure | None = None
+        self._monitor = StopMonitor(loop.stop_rules)
+        self._answers, self._answered_s = 0, 0.0
         self._polls = 0
         self._ended_at = 0.0
         self._hurried = False
@@ -121,6 +130,27 @@ class _Watch:
             self.loop.writer.interval(part)
         except ArtifactError as error:
             self._cannot_write(error)
+
+    def check_stop_rules(self, progress: Progress, part: PhaseResult | None) -> None:
+        """End all runs once a limit of ``--stop-if`` is exceeded."""
+        answers = progress.completed + progress.errors
+        # Pods in flight wait for a node, not for an answer.
+        if answers > self._answers or not progress.in_flight or self.pods is not None:
+            self._answers, self._answered_s = answers, progress.elapsed_s
+        breach = "" if part is None else self._monitor.breach(part)
+        breach = breach or self._monitor.breach_by_silence((progress.elapsed_s - self._answered_s) * 1e9)
+        if breach:
+            what = f"{self.loop.label}: stopped after {progress.elapsed_s:.1f} s of phase {self.phase.name}: {breach}"
+            remedy = "the results so far are kept; lower the load with --max-rate, or raise the limit"
+            self.end(RunFailure(ExitCode.INVALID_RUN, what, remedy, ends_all=True))
+
+    def check_workers(self) -> None:
+        """End all runs once a worker is lost: the load is no longer the plan's."""
+        if self.loop.lost_workers:
+            lost = ", ".join(f"{worker} ({reason})" for worker, reason in self.loop.lost_workers.items())
+            what = f"{self.loop.label}: lost worker {lost} in phase {self.phase.name}; the rest of its share is missing"
+            remedy = "the results hold the seconds that it had delivered; see its log, restart it and run again"
+            self.end(RunFailure(ExitCode.INVALID_RUN, what, remedy, ends_all=True))
 
     def note(self) -> None:
         """Write what the workload's own events have done."""

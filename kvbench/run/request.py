@@ -3,12 +3,15 @@
 from dataclasses import dataclass, field
 from enum import IntEnum
 from pathlib import Path
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from kvbench.config.workload import Workload
 from kvbench.run.observer import Observer
 from kvbench.run.stop_rules import StopRule
 from kvbench.targets.spec import TargetSpec
+
+if TYPE_CHECKING:
+    from kvbench.workers.pool import WorkerPool
 
 
 class ExitCode(IntEnum):
@@ -54,6 +57,8 @@ class RunRequest:
     seed: int = 1
     """Of the targets' order; the n-th repeat loads with the plan's seed + n - 1, the same for every target."""
     keep_data: bool = False
+    pool: "WorkerPool | None" = None
+    """The workers that send the load; None: this process does."""
     stop_rules: tuple[StopRule, ...] = ()
     command: tuple[str, ...] = ()
     """The command line, for the manifest."""

@@ -24,6 +24,8 @@ DECIDING_SHARE_MIN = 0.5
 """Of a thread without time to spare: the scheduler that it is was the limit, not what else kvbench does there."""
 COMPLETED_SHARE_MIN = 0.999
 """Paced: this share of the due requests was sent, and answered as asked (a compare that failed is such an answer)."""
+CAPPED_SHARE_MIN = 0.8
+"""From this share of a rate cap on, the cap was the limit: time lost to a stall is never made up."""
 LATE_SHARE_MAX = 0.01
 """Paced: at most this share of the due requests was answered after the last second that had requests due ..."""
 LATE_S_MAX = 0.1
@@ -74,6 +76,14 @@ def of_phase(result: PhaseResult, open_loop: bool) -> Verdict:
     if lacking:
         return Verdict(SERVER_BOUND, f"the server did not keep the offered rate: {lacking}")
     return Verdict(PACED, "all due requests were sent and completed at the offered rate")
+
+
+def under_cap(found: Verdict, result: PhaseResult, cap_ops_s: float) -> Verdict:
+    """The verdict of a phase whose engine held requests back to a cap (0: none): waiting then is not the server's."""
+    sent = int(result.sent[:, request_columns(result.operations)].sum())
+    if found.name == SERVER_BOUND and 0 < CAPPED_SHARE_MIN * cap_ops_s * result.load_ns / 1e9 <= sent:
+        return Verdict(PACED, "the load was held at its cap (--max-rate), so the server's limit is not known")
+    return found
 
 
 def of_pods(found: Verdict, deciding_share: float | None) -> Verdict:

@@ -338,7 +338,7 @@ def test_keys_that_cannot_be_deleted_any_more_are_said_to_be_left(kvbench: Start
     command.wait_for_phase("warm-up")
     os.kill(member.pid, signal.SIGKILL)
     command.finish()
-    assert 'the keys under "kvbench/" could not be deleted: those that were written are left' in command.text
+    assert 'the keys under "kvbench/" could not be deleted: `kvbench clean` removes them' in command.text
     (run,) = summary_of(command)["runs"]
     assert run["operations"]["put"]["errors"]["NOT_CONNECTED"] > 0
 

@@ -1,6 +1,7 @@
 """One phase of load on one worker process: an asyncio loop that sends what is due and records what comes back."""
 
 import asyncio
+import itertools
 import time
 from typing import Any
 
@@ -34,6 +35,8 @@ class PhaseRun:
         self._slot_free = asyncio.Event()
         self._tasks: set[asyncio.Task[None]] = set()
         self._next_connection = 0
+        self._paced_ns = int(self._row["start_ns"]) + int(self._row["share"]) * share.plan.pace_ns
+        self._indexes = itertools.count(int(self._row["share"]), int(self._row["shares"]))
         self.error_text = ""
         """ErrorCode and message of the last request that failed with a message."""
         self.second_tries = 0
@@ -97,15 +100,25 @@ class PhaseRun:
 
     async def _client(self, slot: int, think_ns: int) -> None:
         connection = self._session.connections[slot % len(self._session.connections)]
-        due_ns = int(self._row["start_ns"])
-        while due_ns < self._end_ns:
-            if think_ns:
+        due_ns = self._paced(int(self._row["start_ns"]))
+        while due_ns < self._end_ns and self._reserve():
+            if think_ns or self._share.plan.pace_ns:
                 await self._sleep_until(due_ns)
             if self._over() or time.monotonic_ns() >= self._end_ns:
                 return
             self._issue(slot, due_ns)
             await self._carry_out(slot, connection)
-            due_ns = time.monotonic_ns() + think_ns
+            due_ns = self._paced(time.monotonic_ns() + think_ns)
+
+    def _paced(self, ready_ns: int) -> int:
+        """Take the next due time that the rate cap allows."""
+        due_ns = max(ready_ns, self._paced_ns)
+        self._paced_ns = due_ns + self._share.plan.pace_ns * int(self._row["shares"])
+        return due_ns
+
+    def _reserve(self) -> bool:
+        """Claim one of the phase's requests, so that no client sleeps for one that others will have sent."""
+        return next(self._indexes) < self._count
 
     async def _all_tasks(self) -> None:
         """Wait until every task has ended; the first failure of the engine itself is raised."""
