@@ -55,6 +55,14 @@ def kvbench() -> None:
 @click.option("--load-threads", type=int, default=None,
               help="Load threads of the fast engine.  [default: load.threads, 1]")  # fmt: skip
 @click.option("--load-cpus", default=None, metavar="0,1", help="Cores to pin the load threads to.")
+@click.option("--workers", default=None, metavar="N|ADDRESS",
+              help="Send the load from Dask workers: N local ones, or those of a scheduler such as"
+                   " tcp://scheduler:8786.  [default: from this process]")  # fmt: skip
+@click.option("--max-rate", type=click.FloatRange(1, 100_000_000), default=None, metavar="N",
+              help="Cap every phase at N requests per second.  [default: no cap]")  # fmt: skip
+@click.option("--stop-if", multiple=True, metavar="FIGURE:LIMIT",
+              help="End early with exit code 4 when the last 3 seconds exceed a limit, such as p99:200ms or errors:1%."
+                   " Repeat it for several limits.")  # fmt: skip
 @click.option("--sample-period", type=click.FloatRange(0.05, 3600), default=1.0, show_default=True, metavar="S",
               help="Seconds between two looks at the servers' memory, CPU and disk.")  # fmt: skip
 @click.option("--seed", type=click.IntRange(0, 2**31 - 1), default=None,
@@ -317,6 +325,23 @@ def mark(what: tuple[str, ...], run: Path | None, as_json: bool) -> None:
     from kvbench.cli.marking import mark_command
 
     mark_command(what, run, as_json)
+
+
+@kvbench.command(short_help="Remove the keys that a killed run left on a cluster.")
+@click.option("--target", required=True, metavar="T", help="An existing cluster, as for `kvbench run`.")
+@click.option("--prefix", default="kvbench/", show_default=True,
+              help="The run's keys.prefix; /registry/ for workloads that place pods.")  # fmt: skip
+@click.option("--dry-run", is_flag=True, help="Count the keys and delete nothing.")
+@click.option("--yes", is_flag=True, help="Do not ask before deleting.")
+@click.option("--json", "as_json", is_flag=True, help="Print the counts as JSON.")
+def clean(target: str, prefix: str, dry_run: bool, yes: bool, as_json: bool) -> None:
+    """Remove the keys that a killed run, or one with --keep-data, left on an existing cluster.
+
+    Nothing is deleted if any key under the prefix is not named the way kvbench names its keys.
+    """
+    from kvbench.cli.cleaning import clean_command
+
+    clean_command(target, prefix, dry_run, yes, as_json)
 
 
 @kvbench.group(short_help="Servers on this machine, and how to get more.")

@@ -1,5 +1,7 @@
 """Target texts: what parses to what, and what is refused with which remedy."""
 
+from pathlib import Path
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -26,7 +28,7 @@ from kvbench.targets.spec import TargetSpec, TargetSpecError, parse_bytes, parse
         ),
         ("etcd://a:1?user=u,password=x%2Cy%26z", TargetSpec("etcd", ("a:1",), user="u", password="x,y&z")),
         ("etcd://a:1?user=u,password=x\"y'z", TargetSpec("etcd", ("a:1",), user="u", password="x\"y'z")),
-        ("etcd?binary=~/bin/etcd,fsync=off", TargetSpec("etcd", binary="~/bin/etcd", fsync=False)),
+        ("etcd?binary=~/bin/etcd,fsync=off", TargetSpec("etcd", binary=f"{Path.home()}/bin/etcd", fsync=False)),
         ("etcd?command=./s -p {port}", TargetSpec("etcd", command="./s -p {port}")),
         ("etcd?command='./s -p {port} -x a,b',name=s", TargetSpec("etcd", command="./s -p {port} -x a,b", name="s")),
         ("""etcd?command='./my s' {port} -x "a,b" """, TargetSpec("etcd", command="""'./my s' {port} -x "a,b\"""")),
