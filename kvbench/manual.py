@@ -7,7 +7,8 @@ from pathlib import Path
 from kvbench.artifact import schema
 from kvbench.client import operations
 from kvbench.config.study import load_study, packaged_studies
-from kvbench.config.workload import load_workload, packaged_workloads
+from kvbench.config.workload import load_workload
+from kvbench.config.workload_files import packaged_workloads
 from kvbench.config.workload_text import keys_table, pods_table, study_keys_table
 from kvbench.targets import servers
 

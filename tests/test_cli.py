@@ -15,7 +15,8 @@ from kvbench import __version__
 from kvbench.artifact.errors import ArtifactError
 from kvbench.cli import consoles, failures, main, running
 from kvbench.cli.plain_text import spell_plainly
-from kvbench.config.workload import ConfigError, packaged_pods, packaged_workloads
+from kvbench.config.workload import ConfigError
+from kvbench.config.workload_files import packaged_pods, packaged_workloads
 from kvbench.load.interface import EngineError
 from kvbench.run.request import ExitCode, RunFailure
 from kvbench.targets.running import TargetError

@@ -12,7 +12,7 @@ from rich.table import Table
 from kvbench.cli import failures
 from kvbench.cli.commands import kvbench
 from kvbench.cli.consoles import FittingConsole
-from kvbench.config.workload import find_workload
+from kvbench.config.workload_files import find_workload
 from kvbench.targets.own import split_command
 from kvbench.targets.spec import parse_target
 

@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from kvbench.config.workload import load_workload, packaged_workloads
+from kvbench.config.workload import load_workload
+from kvbench.config.workload_files import packaged_workloads
 from kvbench.ops.kinds import Kind
 
 NAMES = (

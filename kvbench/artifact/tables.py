@@ -13,9 +13,9 @@ import numpy as np
 import numpy.typing as npt
 
 from kvbench.artifact import schema
+from kvbench.artifact.counts import ERROR_COLUMNS, Counts
 from kvbench.artifact.errors import ArtifactError, cannot_write
 from kvbench.artifact.files import json_lines
-from kvbench.artifact.phase_files import ERROR_COLUMNS, Counts, pieces
 from kvbench.ops.errors import ERROR_CODES, outcome_is_unknown
 from kvbench.ops.results import PhaseResult
 from kvbench.stats import percentiles
@@ -229,14 +229,14 @@ def _resource_table(rows: Sequence[Mapping[str, Any]], described: pa.Schema) -> 
     return pa.table(columns, schema=described)
 
 
-def write_intervals(folder: Path, phases: Mapping[str, PhaseResult]) -> None:
-    """Write intervals.parquet from the folder's other files. ``phases``: as ``read_phases`` reads them.
+def write_intervals(folder: Path, phases: Mapping[str, PhaseResult], pieces: Iterable[PhaseResult]) -> None:
+    """Write intervals.parquet. ``phases`` and their ``pieces`` are as ``phase_files`` reads them.
 
     Raises ArtifactError.
     """
     codes = codes_of(phases.values())
     described = _interval_schema(codes)
-    tables = (_interval_rows(piece, described, codes) for piece in pieces(folder, phases))
+    tables = (_interval_rows(piece, described, codes) for piece in pieces)
     _write(folder / schema.INTERVALS, described, tables)
 
 

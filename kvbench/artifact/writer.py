@@ -17,7 +17,7 @@ import numpy as np
 from kvbench.artifact import hlog, raw, schema, summary, tables
 from kvbench.artifact.errors import ArtifactError, cannot_write
 from kvbench.artifact.files import Lines, write_json
-from kvbench.artifact.phase_files import write_sums
+from kvbench.artifact.phase_files import pieces, write_sums
 from kvbench.artifact.schema import SECOND_NS
 from kvbench.ops.results import COUNTS, SUMMED, TIME_NAMES, PhaseResult
 from kvbench.stats import histograms
@@ -197,7 +197,7 @@ class Writer:
                 self.phase_finished(replace(known, duration_ns=lasted_ns, end_reason="interrupted"))
             artifact = raw.read(self.folder, by_second=False, stretches=schema.STRETCHES)
             write_sums(self.folder, artifact.phases)
-            tables.write_intervals(self.folder, artifact.phases)
+            tables.write_intervals(self.folder, artifact.phases, pieces(self.folder, artifact.phases))
             tables.write_resources(self.folder)
             content = summary.of_artifact(artifact)
             self.close()

@@ -12,7 +12,8 @@ from rich.text import Text
 
 from kvbench.cli import consoles
 from kvbench.cli.running import confirm, default_folder
-from kvbench.config.workload import ConfigError, Workload, packaged_pods, packaged_workloads
+from kvbench.config.workload import ConfigError, Workload
+from kvbench.config.workload_files import packaged_pods, packaged_workloads
 from kvbench.run.checks import parse_targets
 from kvbench.run.display import make_display
 from kvbench.run.request import ExitCode

@@ -4,7 +4,8 @@ from rich import box
 from rich.table import Table
 
 from kvbench.cli import consoles
-from kvbench.config.workload import load_workload, packaged_pods, packaged_workloads
+from kvbench.config.workload import load_workload
+from kvbench.config.workload_files import packaged_pods, packaged_workloads
 
 
 def list_workloads(as_json: bool) -> None:

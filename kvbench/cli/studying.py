@@ -18,7 +18,7 @@ from kvbench.run.checks import hide_password
 from kvbench.run.display import make_display
 from kvbench.run.interleave import RunOutcome
 from kvbench.run.request import ExitCode, RunFailure
-from kvbench.study import documents, estimates, readme
+from kvbench.study import documents, estimates, publishing, readme
 from kvbench.study.findings import Findings, find
 from kvbench.study.folder import STATE, StudyFolder, find_unfinished, open_folder
 from kvbench.study.making import check_targets, make_missing, requests_of, time_left
@@ -116,7 +116,7 @@ def _tell_failures(plan: StudyPlan, path: Path, outcome: RunOutcome) -> None:
 
 def _answer(folder: StudyFolder, options: StudyOptions) -> None:
     findings = find(folder)
-    written = documents.write(findings, folder.path)
+    written = publishing.write(findings, folder.path)
     if options.readme:
         _say(f"the answer stands in {readme.update(findings, folder.path)}")
     if options.as_json:

@@ -8,7 +8,7 @@ from typing import Any
 from kvbench.config.file_kinds import is_kubernetes_file
 from kvbench.config.source import Document
 from kvbench.config.table import Table
-from kvbench.config.workload import find_workload
+from kvbench.config.workload_files import find_workload
 from kvbench.config.workload_keys import GATE, TOP
 
 

@@ -28,7 +28,7 @@ from kvbench.config.pods_events import JOIN, KILL, Event, read_events
 from kvbench.config.quantities import amount
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Key, Table
-from kvbench.config.workload import WORKLOADS_FOLDER, find_workload
+from kvbench.config.workload_files import WORKLOADS_FOLDER, find_workload
 from kvbench.config.workload_keys import TOP as ANY_WORKLOAD
 from kvbench.faults.plan import Fault
 from kvbench.load.plan import Phase

@@ -14,7 +14,7 @@ from kvbench.config.file_kinds import is_kubernetes_file
 from kvbench.config.pods_keys import PODS_MAX
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Key, KeyTable, Table
-from kvbench.config.workload import WORKLOADS_FOLDER, find_workload
+from kvbench.config.workload_files import WORKLOADS_FOLDER, find_workload
 from kvbench.sched.gpus import GPUS_MAX, WHOLE, GpuNode, GpuPod, Policy
 from kvbench.sched.objects import HOSTNAME, Node, Pod, Requirement
 from kvbench.sched.state import MEMORY_MAX, NODES_MAX

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any
 from kvbench.config.application import ApplicationPlan, application_of
 from kvbench.config.faults import CLIENT, faults_of, rules_of
 from kvbench.config.rate_cap import capped
-from kvbench.config.source import ConfigError, Document, nearest
+from kvbench.config.source import ConfigError, Document
 from kvbench.config.table import Table
+from kvbench.config.workload_files import WORKLOADS_FOLDER, find_workload
 from kvbench.config.workload_keys import GATE, KEYS, LOAD, OPERATION, OPERATION_KEYS, PHASE, TOP, VALUES, WATCH
 from kvbench.faults.plan import Fault
 from kvbench.load.plan import Keys, Operation, Phase, Plan, Rules, Values
@@ -24,7 +25,7 @@ from kvbench.ops.kinds import KINDS_BY_NAME, Kind
 if TYPE_CHECKING:
     from kvbench.config.pods import PodsWorkload
 
-__all__ = ["ConfigError", "Workload", "effective", "load_workload", "packaged_workloads", "with_load"]
+__all__ = ["ConfigError", "Workload", "effective", "load_workload", "with_load"]
 
 CHECKED_VALUE_BYTES_MIN = 8
 """Values are told apart by their first bytes."""
@@ -57,45 +58,6 @@ class Workload:
     faults: tuple[Fault, ...] = ()
     live: bool = False
     application: ApplicationPlan | None = None
-
-
-WORKLOADS_FOLDER = Path(__file__).parent.parent / "_workloads"
-"""kvbench's own workloads: in a checkout a link to the folder beside the package, in a wheel the files themselves."""
-
-
-PODS_PREFIXES = ("pods-", "k8s-", "nodes-")
-"""Names of the workloads that place pods on nodes; ``config.pods`` reads them."""
-
-
-def packaged_workloads() -> dict[str, Path]:
-    """kvbench's own workloads for stores, by name."""
-    return {
-        path.stem: path for path in sorted(WORKLOADS_FOLDER.glob("*.toml")) if not path.stem.startswith(PODS_PREFIXES)
-    }
-
-
-def packaged_pods() -> dict[str, Path]:
-    """kvbench's own workloads for schedulers, by name."""
-    found = sorted(WORKLOADS_FOLDER.glob("*.toml"))
-    return {path.stem: path for path in found if path.stem.startswith(PODS_PREFIXES)}
-
-
-def find_workload(name: str) -> Path:
-    """The file that a name or path means. Raises ConfigError naming the nearest."""
-    path = Path(os.path.expanduser(name))
-    if path.suffix.lower() == ".toml" or "/" in name:
-        if path.is_dir():
-            raise ConfigError(f"{name}: is a folder; give a workload's file")
-        if not path.exists():
-            raise ConfigError(f"{name}: there is no such file; `kvbench list` shows the workloads that come along")
-        return path
-    own = packaged_workloads() | packaged_pods()
-    if name in own:
-        return own[name]
-    here = next((file for file in (f"{name}.toml", name) if Path(file).is_file()), "")
-    if here:
-        raise ConfigError(f'unknown workload "{name}"; did you mean the file ./{here}?')
-    raise ConfigError(f'unknown workload "{name}"{nearest(name, own)} (a file of your own is given by its path)')
 
 
 def load_workload(name: str | os.PathLike[str], settings: Sequence[str] = ()) -> Workload:

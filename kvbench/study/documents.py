@@ -1,4 +1,4 @@
-"""A study's answer as files: a page, and picture and tables for its README."""
+"""A study's answer as sentences, tables, Markdown, CSV and JSON."""
 
 import csv
 import io
@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from kvbench.artifact.errors import cannot_write
 from kvbench.config.study_keys import FAILURES
 from kvbench.export.table import cell
 from kvbench.gate.reports import markdown_text
@@ -180,24 +179,3 @@ def facts(findings: Findings) -> list[tuple[str, str]]:
         ("Machine", f"{machine.get('cpu_model', '?')}, {machine.get('cpus', '?')} cores, {memory:.0f} GiB"),
         ("kvbench", f"{first.get('kvbench')} {str(first.get('commit', ''))[:12]}"),
     ]
-
-
-def write(findings: Findings, folder: Path) -> list[Path]:
-    """Write page, picture and tables into the study's folder. Returns their paths. Raises ArtifactError."""
-    # What draws takes time to load.
-    from kvbench.study import pictures
-    from kvbench.study.page import page
-
-    picture = pictures.draw(findings)
-    contents = {
-        PAGE: page(findings, folder).encode(errors="replace"),
-        PICTURE: picture,
-        MARKDOWN: markdown(findings).encode(errors="replace"),
-        CSV: table_as_csv(findings).encode(errors="replace"),
-    }
-    for name, content in contents.items():
-        try:
-            (folder / name).write_bytes(content)
-        except OSError as error:
-            raise cannot_write(folder / name, error) from error
-    return [folder / name for name in contents]

@@ -8,7 +8,8 @@ import pytest
 
 from kvbench.config.application import APPLICATION, APPLICATION_EVENT
 from kvbench.config.faults import FAULT
-from kvbench.config.workload import load_workload, packaged_workloads
+from kvbench.config.workload import load_workload
+from kvbench.config.workload_files import packaged_workloads
 from kvbench.config.workload_keys import GATE, KEYS, LOAD, OPERATION, PHASE, TOP, VALUES, WATCH
 from kvbench.config.workload_text import keys_table, starting_file
 

@@ -1,5 +1,6 @@
 """The fast engine's loop: what it counts, when it ends, and what it says when servers misbehave."""
 
+import resource
 import socket
 import threading
 import time
@@ -11,7 +12,8 @@ import numpy as np
 import pytest
 
 from kvbench.calibrate.ceiling import null_server
-from kvbench.load.engine import FastEngine
+from kvbench.client.dispatch import ETCD
+from kvbench.load.engine import FastEngine, one_small_answer
 from kvbench.load.interface import EngineError
 from kvbench.load.plan import Operation, Phase, Values
 from kvbench.load.shares import dealt
@@ -91,32 +93,28 @@ def test_open_loop_sends_what_the_schedule_says(null_etcd: str, threads: int) ->
 
 
 @pytest.mark.parametrize("kind", ["etcd", "zookeeper"])
-def test_an_answer_that_is_read_later_was_received_when_it_came(
-    kind: str, null_etcd: str, null_zookeeper: str
-) -> None:
+def test_an_answer_that_is_read_later_was_received_when_it_came(kind: str, null_etcd: str, null_zookeeper: str) -> None:
     phase = Phase("measure", duration_s=1.0, arrival="constant", rates_ops_s=(2000.0,))
     address = null_etcd if kind == "etcd" else null_zookeeper
     engine = FastEngine(plan(Kind.INSERT, phases=(phase,)), kind, [address])
     engine.open()
+    before = resource.getrusage(resource.RUSAGE_SELF).ru_nvcsw
     result = run(engine, phase)
-    deferred = int(engine.shares[0].loop.phase[0]["deferred"])
+    sleeps = resource.getrusage(resource.RUSAGE_SELF).ru_nvcsw - before
     engine.close()
     check_complete(result, 2000)
-    assert deferred > 100
+    # Waking for each send and again for each answer would take 4,000.
+    assert sleeps < 3900
     # Were the times those of reading, more than half would be longer than from one request to the next.
     buckets, counts = histograms.of(result.histograms, SERVICE)
     assert percentiles.value_at(buckets, counts, 500_000) < 500_000
 
 
 @pytest.mark.parametrize("changes", [{"watchers": 1}, {"values": Values(sizes_bytes=(6000,))}, {"kind": Kind.CAS}])
-def test_answers_that_need_attention_are_read_at_once(null_etcd: str, changes: dict[str, Any]) -> None:
-    phase = Phase("measure", duration_s=0.2, arrival="constant", rates_ops_s=(2000.0,))
-    engine = FastEngine(plan(phases=(phase,), **changes), "etcd", [null_etcd])
-    engine.open()
-    run(engine, phase)
-    deferred = int(engine.shares[0].loop.phase[0]["deferred"])
-    engine.close()
-    assert deferred == 0
+def test_answers_that_need_attention_are_read_at_once(changes: dict[str, Any]) -> None:
+    plain, demanding = plan(), plan(**changes)
+    assert one_small_answer(plain, plain.operations, ETCD)
+    assert not one_small_answer(demanding, demanding.operations, ETCD)
 
 
 def test_poisson_offers_the_same_requests_whatever_the_threads(null_etcd: str) -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from kvbench.cli.checking import load
 from kvbench.config.pods_run import load_for_run
-from kvbench.config.workload import packaged_pods, packaged_workloads
+from kvbench.config.workload_files import packaged_pods, packaged_workloads
 from kvbench.run.shortened import FAULT_S, PODS, REQUESTS, load_shortened
 
 WORKLOADS, LEFT_OUT = load(())

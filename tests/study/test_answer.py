@@ -10,7 +10,7 @@ import pytest
 from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.reader import read_result
 from kvbench.compare.comparison import Comparison, of_summary
-from kvbench.study import documents, pictures, readme
+from kvbench.study import documents, pictures, publishing, readme
 from kvbench.study.answer import answer, how_sure
 from kvbench.study.findings import Findings, Group, find
 from tests.compare.entries import curve
@@ -65,7 +65,7 @@ def test_few_runs_give_figures_and_no_claim(findings: Findings) -> None:
 def test_the_same_figures_everywhere(findings: Findings, tmp_path: Path) -> None:
     ((titles, lines),) = documents.tables(findings)
     assert titles == ["", "etcd", "zookeeper?members=3"] and lines[0][0] == "throughput (requests / s)"
-    written = {path.name: path for path in documents.write(findings, tmp_path)}
+    written = {path.name: path for path in publishing.write(findings, tmp_path)}
     page, markdown = (written[name].read_text() for name in (documents.PAGE, documents.MARKDOWN))
     median, ratio = lines[0][2].split("\n")
     assert median in page and ratio in page and f"{median}<br>{ratio}" in markdown
@@ -117,7 +117,7 @@ def test_runs_that_are_missing_are_said(tmp_path: Path) -> None:
 def test_the_answer_in_a_readme_replaces_the_last_one_and_nothing_else(tmp_path: Path) -> None:
     with stored.write(tmp_path, replicates=1) as folder:
         found = find(folder)
-        documents.write(found, folder.path)
+        publishing.write(found, folder.path)
         page = readme.update(found, folder.path)
         text = page.read_text()
         assert text.startswith("# Which one takes more puts?") and "| throughput (requests / s) |" in text
