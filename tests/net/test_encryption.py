@@ -42,7 +42,7 @@ def connect(request, identity):
         served = pool.submit(accept, serve)
         state = table.start_connect(net, 0, NOW)
         while state == CONNECTING:
-            assert table.wait(net, LONG_NS) > 0
+            assert table.wait_until(net, LONG_NS, 0) > 0
             state = table.finish_connect(net, 0, NOW)
         return net, served
 
@@ -56,12 +56,12 @@ def test_records_larger_than_the_buffer_arrive_while_the_socket_is_silent(connec
     net, served = connect(lambda peer: peer.sendall(sent) or peer.recv(1))
     row = net.connections[0]
     while len(got) < len(sent):
-        assert table.wait(net, LONG_NS) > 0
+        assert table.wait_until(net, LONG_NS, 0) > 0
         assert read(net, 0, time.monotonic_ns()) >= 0
         got += bytes(net.rx[row["rx_start"] : row["rx_end"]])
         row["rx_start"] = row["rx_end"]
     assert got == sent
-    assert table.wait(net, 0) == 0
+    assert table.wait_until(net, 0, 0) == 0
     table.disconnect(net, 0)
     assert served.result() == b""
 
@@ -69,7 +69,7 @@ def test_records_larger_than_the_buffer_arrive_while_the_socket_is_silent(connec
 def test_the_last_answer_is_delivered_before_the_end(connect):
     net, _ = connect(lambda peer: peer.sendall(b"bye") or peer.unwrap())
     while table.read(net, 0, NOW) != table.READ_CLOSED:
-        assert table.wait(net, LONG_NS) > 0
+        assert table.wait_until(net, LONG_NS, 0) > 0
     assert bytes(net.rx[: net.connections[0]["rx_end"]]) == b"bye"
     table.disconnect(net, 0)
     assert net.held[0] == 0
