@@ -90,9 +90,7 @@ def test_servers_list_as_json(capsys: pytest.CaptureFixture[str]) -> None:
         (["run", "put", "--target", "etcd", "--processes", "2"], "--processes is for --engine grpcio"),
         (["run", "put", "--target", "etcd", "--engine", "grpcio", "--load-threads", "2"], "has --processes"),
         (["run", "put", "--target", "zookeeper", "--engine", "grpcio"], "the engine grpcio speaks to etcd only"),
-        (["run", "put", "--target", "etcd://h:1?ca=x.pem"], "the fast engine does not speak TLS; add --engine grpcio"),
-        (["run", "put", "--target", "etcd://h:1?user=u,password=s3cret"], "does not log in to etcd; add --engine grpc"),
-        (["run", "put", "--target", "zookeeper://h:1?ca=x.pem"], "without TLS only"),
+        (["run", "put", "--target", "etcd://h:1?user=u,password=a,s3cret"], "the password contains a comma"),
         (["run", "put-2m", "--target", "etcd://h:1"], 'keys.prefix ("k") has to end in /'),
         (
             ["run", "lease-churn", "--target", "zookeeper", "--set", "load.connections=10"],
@@ -130,7 +128,7 @@ def test_a_certificate_that_cannot_be_read_is_refused_before_anything_starts(
     monkeypatch.chdir(tmp_path)
     target = "etcd://127.0.0.1:1?ca=missing.pem"
     assert main(["run", "put", "--target", target, "--engine", "grpcio"]) == ExitCode.TARGET_FAILED
-    assert "cannot read missing.pem" in capsys.readouterr().err
+    assert "cannot read the CA certificate missing.pem" in capsys.readouterr().err
     assert os.listdir(tmp_path) == []
 
 

@@ -10,6 +10,7 @@ import grpc
 
 from kvbench.admin.credentials import Credentials
 from kvbench.tls.files import check_files
+from kvbench.wire.proto import messages, methods
 
 # gRPC's core writes what goes wrong to standard error; it comes out of here as an error with a remedy.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
@@ -44,6 +45,20 @@ def open_channel(address: str, tls: grpc.ChannelCredentials | None) -> grpc.Chan
     if tls is None:
         return grpc.insecure_channel(address, options=OPTIONS)
     return grpc.secure_channel(address, tls, options=OPTIONS)
+
+
+def log_in(channel: grpc.Channel, credentials: Credentials, timeout_s: float) -> tuple[tuple[str, str], ...]:
+    """The metadata that makes calls the user's; empty without a user or authentication. Raises grpc.RpcError."""
+    if not credentials.user:
+        return ()
+    request = messages.AuthenticateRequest(name=credentials.user, password=credentials.password)
+    try:
+        answer = channel.unary_unary(methods.AUTHENTICATE.path, None, None)(request.SerializeToString(), timeout_s)
+    except grpc.RpcError as error:
+        if "authentication is not enabled" in str(error.details()):
+            return ()
+        raise
+    return (("token", messages.AuthenticateResponse.FromString(answer).token),)
 
 
 def open_async_channel(address: str, tls: grpc.ChannelCredentials | None) -> Any:

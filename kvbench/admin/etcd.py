@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 import grpc
 
-from kvbench.admin.channels import explain, open_channel, tls_credentials
+from kvbench.admin.channels import explain, log_in, open_channel, tls_credentials
 from kvbench.admin.contract import AdminError, DeleteProgress, MemberStatus
 from kvbench.admin.credentials import Credentials
 from kvbench.tls.files import CredentialsError
@@ -53,10 +53,13 @@ class EtcdAdmin:
         self._channels: dict[str, grpc.Channel] = {}
         self._token = ""
 
-    def _invoke(self, address: str, method: Method, request: Any) -> Any:
+    def _channel(self, address: str) -> grpc.Channel:
         if address not in self._channels:
             self._channels[address] = open_channel(address, self._tls)
-        call = self._channels[address].unary_unary(
+        return self._channels[address]
+
+    def _invoke(self, address: str, method: Method, request: Any) -> Any:
+        call = self._channel(address).unary_unary(
             method.path,
             request_serializer=method.request.SerializeToString,
             response_deserializer=method.response.FromString,
@@ -66,14 +69,8 @@ class EtcdAdmin:
 
     def _authenticate(self, address: str) -> None:
         """Get a token; a server without authentication needs none."""
-        if self._token or not self._credentials.user:
-            return
-        request = messages.AuthenticateRequest(name=self._credentials.user, password=self._credentials.password)
-        try:
-            self._token = self._invoke(address, methods.AUTHENTICATE, request).token
-        except grpc.RpcError as error:
-            if "authentication is not enabled" not in str(error.details()):
-                raise
+        if not self._token:
+            self._token = dict(log_in(self._channel(address), self._credentials, self._timeout_s)).get("token", "")
 
     def _call_at(self, address: str, method: Method, request: Any) -> Any:
         """Call one member; a token that has expired, or is from before a change of users, is got anew, once."""

@@ -104,14 +104,11 @@ class ZooKeeperAdmin:
         if self._client is not None:
             return self._client
         where = ", ".join(self._addresses)
-        user, password, sasl = self._credentials.user, self._credentials.password, self._credentials.sasl
         client = BoundedClient(
             CALL_TIMEOUTS * self._timeout_s,
-            self._tls,
+            self._credentials,
             hosts=",".join(self._addresses),
             timeout=max(self._timeout_s, 4.0),
-            auth_data=[("digest", f"{user}:{password}")] if user and not sasl else None,
-            sasl_options={"mechanism": "DIGEST-MD5", "username": user, "password": password} if sasl else None,
             logger=quiet_logger(),
         )
         try:

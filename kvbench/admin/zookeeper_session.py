@@ -5,8 +5,10 @@ from contextlib import suppress
 from typing import Any
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import ConnectionClosedError, KazooException
+from kazoo.exceptions import AuthFailedError, ConnectionClosedError, KazooException, SessionClosedRequireSaslError
 from kazoo.handlers.threading import AsyncResult, SequentialThreadingHandler
+
+from kvbench.admin.credentials import NOBODY, Credentials
 
 
 class _BoundedResult(AsyncResult):  # type: ignore[misc]
@@ -37,9 +39,23 @@ class _BoundedHandler(SequentialThreadingHandler):  # type: ignore[misc]
 class BoundedClient(KazooClient):  # type: ignore[misc]
     """Calls raise KazooTimeoutError or ConnectionClosedError after ``call_timeout_s``."""
 
-    def __init__(self, call_timeout_s: float, tls: ssl.SSLContext | None = None, **options: Any) -> None:
-        super().__init__(handler=_BoundedHandler(call_timeout_s, tls), **options)
+    def __init__(self, call_timeout_s: float, credentials: Credentials = NOBODY, **options: Any) -> None:
+        user, password = credentials.user, credentials.password
+        if credentials.sasl:
+            options["sasl_options"] = {"mechanism": "DIGEST-MD5", "username": user, "password": password}
+        elif user:
+            options["auth_data"] = [("digest", f"{user}:{password}")]
+        super().__init__(handler=_BoundedHandler(call_timeout_s, credentials.ssl_context()), **options)
         self._call_timeout_s = call_timeout_s
+        self._kazoo_sasl = self._connection._authenticate_with_sasl
+        self._connection._authenticate_with_sasl = self._sasl
+
+    def _sasl(self, *arguments: Any) -> None:
+        # A server that requires SASL answers a wrong password with an error that kazoo's thread would die of.
+        try:
+            self._kazoo_sasl(*arguments)
+        except SessionClosedRequireSaslError as error:
+            raise AuthFailedError from error
 
     def start(self, timeout: float) -> None:
         """Connect."""

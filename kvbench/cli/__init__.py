@@ -31,6 +31,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if arguments is None and signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:
         signal.signal(signal.SIGHUP, _hang_up)
     given = sys.argv[1:] if arguments is None else list(arguments)
+    if any("password" in argument.lower() for argument in given):
+        from kvbench.cli.process_title import mask_passwords
+
+        mask_passwords()
     code = _dispatch(given)
     error = output_error()
     if error is None:

@@ -19,7 +19,7 @@ class SaslResponder:
         self._net, self._user, self._password = net, user, password
         self._exchanges: dict[int, SASLClient] = {}
         self._callback = _CALLBACK(self._respond)
-        client.sasl[0] = ctypes.cast(self._callback, ctypes.c_void_p).value
+        client.sasl[0] = ctypes.cast(self._callback, ctypes.c_void_p).value or 0
 
     def _respond(self, connection: int, at: int, size: int, to: int) -> int:
         """Answer the challenge at ``rx[at]`` at ``tx[to]``. Returns the answer's size, 0 when done, -1 on failure."""

@@ -85,9 +85,8 @@ def load_workload(name: str | os.PathLike[str], settings: Sequence[str] = ()) ->
 
 
 def effective(workload: Workload) -> dict[str, Any]:
-    """Everything a run did, in plain values for the manifest: the plan with kinds by name, without the password."""
+    """Everything a run did, in plain values for the manifest: the plan with kinds by name."""
     plan = asdict(workload.plan)
-    plan.pop("password")
     rules = plan.pop("rules")
     # Only what is set: results of versions without these keys stay comparable.
     if workload.plan.rules != Rules():

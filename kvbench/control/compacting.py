@@ -5,7 +5,8 @@ from collections.abc import Callable, Sequence
 
 import grpc
 
-from kvbench.admin.channels import open_channel
+from kvbench.admin.channels import log_in, open_channel, tls_credentials
+from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.wire.proto import messages, methods
 
 CALL_TIMEOUT_S = 30.0
@@ -18,11 +19,19 @@ class Compactor:
     short for two intervals gets one compaction, halfway through.
     """
 
-    def __init__(self, addresses: Sequence[str], every_s: float, duration_s: float, seen: Callable[[], int]) -> None:
+    def __init__(
+        self,
+        addresses: Sequence[str],
+        every_s: float,
+        duration_s: float,
+        seen: Callable[[], int],
+        credentials: Credentials = NOBODY,
+    ) -> None:
         self._address = addresses[0]
         self._once = 0 < duration_s < 2 * every_s
         self._every_s = duration_s / 2 if self._once else every_s
         self._seen = seen
+        self._credentials = credentials
         self._over = threading.Event()
         self.done = 0
         self.failed = 0
@@ -30,7 +39,7 @@ class Compactor:
         self._thread.start()
 
     def _run(self) -> None:
-        channel = open_channel(self._address, None)
+        channel = open_channel(self._address, tls_credentials(self._credentials))
         compact = channel.unary_unary(
             methods.COMPACT.path,
             request_serializer=methods.COMPACT.request.SerializeToString,
@@ -44,7 +53,11 @@ class Compactor:
                     self._over.set()
                 if before > compacted:
                     try:
-                        compact(messages.CompactionRequest(revision=before), timeout=CALL_TIMEOUT_S)
+                        compact(
+                            messages.CompactionRequest(revision=before),
+                            timeout=CALL_TIMEOUT_S,
+                            metadata=log_in(channel, self._credentials, CALL_TIMEOUT_S),
+                        )
                         compacted = before
                         self.done += 1
                     except grpc.RpcError:

@@ -16,7 +16,8 @@ from typing import Any
 import grpc
 import psutil
 
-from kvbench.admin.channels import open_channel
+from kvbench.admin.channels import log_in, open_channel, tls_credentials
+from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.check.findings import Verdict
 from kvbench.control.history import PODS_MAX, Claims, Followed, History, Version, node_in
 from kvbench.control.reading import FAILURES, PODS, of_etcd
@@ -36,7 +37,7 @@ PAGE = 10_000
 class Follower:
     """Keeps a watch, anew at the next member when it breaks, and takes in what it tells."""
 
-    def __init__(self, addresses: Sequence[str]) -> None:
+    def __init__(self, addresses: Sequence[str], credentials: Credentials = NOBODY) -> None:
         self.history = History()
         self.revision = 0
         """All up to it has been told."""
@@ -45,6 +46,7 @@ class Follower:
         self.ready = threading.Event()
         self.told_ns = 0
         self._addresses = addresses
+        self._credentials = credentials
         self._lock = threading.Lock()
         self._over = threading.Event()
         threading.Thread(target=self._run, name="follower", daemon=True).start()
@@ -54,7 +56,9 @@ class Follower:
         while not self.lost:
             # Not the member that the load begins with, where there are several.
             tries += 1
-            with open_channel(self._addresses[-tries % len(self._addresses)], None) as channel:
+            with open_channel(
+                self._addresses[-tries % len(self._addresses)], tls_credentials(self._credentials)
+            ) as channel:
                 try:
                     self._watch(channel)
                 except grpc.RpcError:
@@ -75,7 +79,7 @@ class Follower:
             request_serializer=method.request.SerializeToString,
             response_deserializer=method.response.FromString,
         )
-        for answer in call(self._requests()):
+        for answer in call(self._requests(), metadata=log_in(channel, self._credentials, READY_S)):
             if answer.canceled:
                 self.lost = f"the store ended the watch of the pods: {answer.cancel_reason or 'compacted'}"
                 return
@@ -128,7 +132,12 @@ class Follower:
         """By key, the revision of what the store holds, once that is what the watch has told, or it tells no more."""
         begun_ns = time.monotonic_ns()
         while True:
-            final = {key: changed for key, *_, changed in of_etcd(self._addresses, PODS, PAGE, keys_only=True)}
+            final = {
+                key: changed
+                for key, *_, changed in of_etcd(
+                    self._addresses, PODS, PAGE, keys_only=True, credentials=self._credentials
+                )
+            }
             with self._lock:
                 if self.lost or self.history.is_full or self.history.agrees(final):
                     return final
@@ -145,7 +154,7 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     end_with_parent(int(sys.argv[2]))
     pipe = Pipe(int(sys.argv[1]))
-    follower = Follower(pipe.recv())
+    follower = Follower(*pipe.recv())
     pipe.send(follower.ready.wait(READY_S))
     while True:
         try:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from multiprocessing.connection import Connection as Pipe
 from typing import Any
 
+from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.check.findings import Verdict
 from kvbench.config.pods import PodsWorkload
 from kvbench.control.history import PODS_MAX, PROBLEMS_MAX, Claims, Followed, Note, Problem, node_in
@@ -44,7 +45,7 @@ def why_not(spec: TargetSpec, workload: PodsWorkload) -> str:
 class Following:
     """The process that watches the pods; see ``follower``."""
 
-    def __init__(self, addresses: Sequence[str]) -> None:
+    def __init__(self, addresses: Sequence[str], credentials: Credentials = NOBODY) -> None:
         ours, theirs = socket.socketpair()
         with theirs:
             self._process = subprocess.Popen(
@@ -56,7 +57,7 @@ class Following:
         self._seen = 0
         self._owed = 0
         """Answers that came too late to be waited for."""
-        self._pipe.send(list(addresses))
+        self._pipe.send((list(addresses), credentials))
 
     def wait(self) -> None:
         """Until it watches. Raises EngineError."""
@@ -102,14 +103,16 @@ class Following:
         self._process.wait()
 
 
-def judge_versions(kind: str, addresses: Sequence[str], claims: Claims, reports: int) -> Followed:
+def judge_versions(
+    kind: str, addresses: Sequence[str], claims: Claims, reports: int, credentials: Credentials = NOBODY
+) -> Followed:
     """Without a history (ZooKeeper, or a restore): whether pods were written as often as one binding takes."""
     begun, cpu_s = time.monotonic(), time.process_time()
     problems: list[Problem] = []
     found: dict[str, str] = {}
     versions = 0
     try:
-        for key, value, writes, created, changed in objects(kind, addresses, PODS):
+        for key, value, writes, created, changed in objects(kind, addresses, PODS, credentials):
             node = node_in(value)
             if node is None:
                 continue

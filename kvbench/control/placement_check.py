@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.config.pods import PodsWorkload
 from kvbench.control.checking import CHECKED_MAX
 from kvbench.control.claims import Deeds
@@ -16,10 +17,18 @@ from kvbench.ops.results import PhaseResult
 class Judging:
     """Of one run. ``kind`` is the target's kind; ``follows`` says whether the history is asked for."""
 
-    def __init__(self, workload: PodsWorkload, kind: str, addresses: Sequence[str], follows: bool) -> None:
+    def __init__(
+        self,
+        workload: PodsWorkload,
+        kind: str,
+        addresses: Sequence[str],
+        follows: bool,
+        credentials: Credentials = NOBODY,
+    ) -> None:
         self._workload = workload
         self._kind = kind
         self._addresses = list(addresses)
+        self._credentials = credentials
         self._follows = follows
         self._deeds = Deeds()
         self._following: Following | None = None
@@ -31,7 +40,7 @@ class Judging:
     def follow(self) -> None:
         """Have another process watch the pods from now on, where the store has a history."""
         if self._follows and not self._workload.restores:
-            self._following = Following(self._addresses)
+            self._following = Following(self._addresses, self._credentials)
 
     def wait(self) -> None:
         """Until it watches. Raises EngineError."""
@@ -62,7 +71,9 @@ class Judging:
         disturbed = workload.kills_schedulers or workload.changes_nodes
         writes = 2 if alone and not workload.store.reports and not disturbed else 0
         try:
-            checked, self.broken = judge(self._kind, self._addresses, writes, alone, workload.changes_nodes)
+            checked, self.broken = judge(
+                self._kind, self._addresses, writes, alone, workload.changes_nodes, credentials=self._credentials
+            )
         except FAILURES:
             return 0
         return checked
@@ -75,7 +86,7 @@ class Judging:
         if self._following is not None:
             found = self._following.judge(claims)
         else:
-            found = judge_versions(self._kind, self._addresses, claims, self._workload.store.reports)
+            found = judge_versions(self._kind, self._addresses, claims, self._workload.store.reports, self._credentials)
         self.followed = found
         return {"history": {"verdict": found.verdict, "pods": found.pods, "versions": found.versions,
                             "violations": found.violations}}  # fmt: skip

@@ -4,9 +4,11 @@ import os
 import threading
 import time
 from contextlib import closing, suppress
+from typing import Any
 
 from kvbench.admin.connect import connect
 from kvbench.admin.contract import AdminError
+from kvbench.admin.credentials import Credentials
 from kvbench.faults.actions.flood import Flood
 from kvbench.load.engine import FastEngine
 from kvbench.load.interface import EngineError, Progress
@@ -22,21 +24,21 @@ class Flooder:
         self._progress = Progress()
         self._ended_because = ""
 
-    def start(self, of: str, count: int, number: int, kind: str, addresses: list[str]) -> None:
+    def start(self, of: str, count: int, number: int, kind: str, addresses: list[str], login: dict[str, Any]) -> None:
         """Start sending. Only the end of the process stops it early."""
-        arguments = Flood(of, count), number, kind, addresses
+        arguments = Flood(of, count), number, kind, addresses, Credentials(**login)
         threading.Thread(target=self._send, args=arguments, daemon=True).start()
 
     def status(self) -> tuple[int, int, str]:
         """Requests answered, requests failed, and why the flood ended early, if it has."""
         return self._progress.completed, self._progress.errors, self._ended_because
 
-    def _send(self, flood: Flood, number: int, kind: str, addresses: list[str]) -> None:
+    def _send(self, flood: Flood, number: int, kind: str, addresses: list[str], credentials: Credentials) -> None:
         plan = flood.plan(number, kind)
         try:
-            with closing(connect(kind, addresses)) as admin:
+            with closing(connect(kind, addresses, credentials)) as admin:
                 admin.prepare_prefix(plan.keys.prefix)
-            engine = FastEngine(plan, kind, addresses)
+            engine = FastEngine(plan, kind, addresses, credentials=credentials)
             engine.open()
             for phase in plan.phases:
                 engine.start_phase(phase)

@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 
 from kvbench.admin.connect import connect
+from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.admin.etcd import EtcdAdmin
 from kvbench.store.log import append, mark
 from kvbench.store.log.identity import Identity as LogIdentity
@@ -20,10 +21,12 @@ from kvbench.store.server.folder import Folder, write_at, written_aside
 from kvbench.store.server.identity import make_identity
 
 
-def make_folder(root: Path, token: str, addresses: Sequence[tuple[str, int]], position: int) -> None:
+def make_folder(
+    root: Path, token: str, addresses: Sequence[tuple[str, int]], position: int, credentials: Credentials = NOBODY
+) -> None:
     """Make the data folder of the member at a position, whose cluster lives. Raises AdminError when it does not."""
     others = [f"{host}:{port}" for place, (host, port) in enumerate(addresses) if place != position]
-    admin = connect("raft", others)
+    admin = connect("raft", others, credentials)
     assert isinstance(admin, EtcdAdmin)
     try:
         # A linearizable read: whoever answers the next question knows of all that was committed before.

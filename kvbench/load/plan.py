@@ -135,8 +135,6 @@ class Plan:
     rules: Rules = Rules()
     check: bool = False
     """Whether to keep a history of all requests, from which the run can say whether anything was lost."""
-    user: str = ""
-    password: str = field(default="", repr=False)
 
     @property
     def pace_ns(self) -> int:

@@ -11,11 +11,13 @@ from typing import Generic, TypeVar
 
 import numpy as np
 
-from kvbench.admin.addresses import join_address, split_address
+from kvbench.admin.addresses import join_address
+from kvbench.admin.credentials import Credentials
 from kvbench.client import etcd
 from kvbench.client.etcd_records import EtcdClient
 from kvbench.jit.records import Numbers
 from kvbench.load import merge, recorder
+from kvbench.load.access import Access
 from kvbench.load.duration import durations
 from kvbench.load.interface import EngineError
 from kvbench.load.load_records import END_REASONS, NEVER_NS, SHARED_STOP, STOP_DRAIN, STOP_NOW, CommonPhase
@@ -34,7 +36,7 @@ CLOSE_TIMEOUT_S = 2.0
 
 def end_ns(plan: Plan, phase: Phase, purpose: str, start_ns: int) -> int:
     """When the time of a phase is up."""
-    seconds = {OPENING: plan.timeout_s, CLOSING: min(plan.timeout_s, CLOSE_TIMEOUT_S)}.get(purpose, phase.duration_s)
+    seconds = min(plan.timeout_s, CLOSE_TIMEOUT_S) if purpose == CLOSING else phase.duration_s
     return start_ns + int(seconds * 1e9) if seconds else NEVER_NS
 
 
@@ -106,9 +108,10 @@ T = TypeVar("T", bound=LoopThread)
 class ThreadedEngine(Generic[T]):
     """Starts, stops and sums up the threads of an engine. ``addresses`` are host:port."""
 
-    def __init__(self, plan: Plan, addresses: Sequence[str]) -> None:
+    def __init__(self, plan: Plan, protocol: int, addresses: Sequence[str], credentials: Credentials) -> None:
         self.plan = plan
-        self.addresses = [split_address(address) for address in addresses]
+        self.access = Access(protocol, addresses, credentials)
+        self.addresses = self.access.endpoints
         self.where = ", ".join(join_address(*address) for address in self.addresses)
         self.shares: list[T] = []
         self._reset(Phase("none"), ())
@@ -153,7 +156,13 @@ class ThreadedEngine(Generic[T]):
         every = sum(len(share.net.connections) for share in self.shares)
         if connected == every:
             return ""
-        return f"only {connected} of {every} connections to {self.where} were ready after {self.plan.timeout_s:g} s"
+        text = f"only {connected} of {every} connections to {self.where} were ready after {self._opening_s():g} s"
+        reason = self.access.failure([share.net for share in self.shares])
+        return f"{text} ({reason})" if reason else text
+
+    def _opening_s(self) -> float:
+        """The time allowed for connecting."""
+        return self.plan.timeout_s + self.access.handshakes_s(sum(len(share.net.connections) for share in self.shares))
 
     def _drain(self) -> PhaseResult | None:
         """The seconds that became final since the last call, summed over all threads."""
@@ -200,7 +209,7 @@ class ThreadedEngine(Generic[T]):
             if text and result.errors[:, :, status].any():
                 printable = "".join(letter if letter.isprintable() else " " for letter in text)
                 return f"{ErrorCode(status).name}: {printable}"
-        return ""
+        return self.access.failure([share.net for share in self.shares]) if result.errors.any() else ""
 
     def _bytes(self, column: str) -> int:
         return sum(int(share.net.connections[column].sum()) for share in self.threads)

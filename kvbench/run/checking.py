@@ -7,7 +7,6 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.admin.addresses import numeric_address
 from kvbench.check.events import check_events
 from kvbench.check.findings import Verdict, Violation
 from kvbench.check.leases import GRACE_NS, check_leases
@@ -86,8 +85,7 @@ class RunCheck:
         self.spec = spec
         self.undecided: list[str] = []
         self.not_checked: list[str] = []
-        numeric = [numeric_address(address) for address in addresses]
-        self.last = LastLook(plan, spec, numeric, label, display, self.undecided)
+        self.last = LastLook(plan, spec, list(addresses), label, display, self.undecided)
 
     def carry_out(self, folder: Path, journal: Journal) -> Checked:
         """Read everything back, and check it all. Writes PROOF to ``folder`` unless all is well."""

@@ -16,13 +16,13 @@ from kvbench.load.plan import Plan
 from kvbench.load.shares import watch_connections
 from kvbench.measure import machine
 from kvbench.ops.kinds import Kind
-from kvbench.run.engines import CONTROL
 from kvbench.run.rehearsal import check_snapshot
 from kvbench.run.request import ExitCode, RunFailure, RunRequest, Target
 from kvbench.targets.cache import Progress, silent
 from kvbench.targets.existing import ExistingCluster
 from kvbench.targets.launch import check_startable
 from kvbench.targets.spec import TargetSpec, TargetSpecError, parse_target
+from kvbench.targets.spec_text import PASSWORD
 from kvbench.targets.zookeeper import default_heap_bytes
 
 FREE_BYTES_MIN = 512 << 20
@@ -62,8 +62,7 @@ def parse_targets(texts: Sequence[str], options: Sequence[str] = ()) -> tuple[Ta
 def hide_password(text: str) -> str:
     """A target's text without the password it may hold."""
     text = re.sub(r"(://[^\s:/?]+:)[^\s/?]*@", r"\1(hidden)@", text)
-    # Up to the next option, so that a password with a comma in it is hidden whole.
-    return re.sub(r"(?i)(password\s*=)(?:(?![,&]\s*\w+=).)*", r"\1(hidden)", text)
+    return PASSWORD.sub(r"\1(hidden)", text)
 
 
 def check_all(request: RunRequest, progress: Progress = silent) -> list[str]:
@@ -111,22 +110,8 @@ def check_engine(engine: str, processes: int, target: Target) -> None:
         if spec.store_kind.protocol != "etcd":
             raise ConfigError(f"--target {target.text}: the engine grpcio speaks to etcd only; leave --engine out")
         return
-    if engine == CONTROL and (_uses_tls(spec) or (spec.user and spec.kind == "etcd")):
-        raise ConfigError(
-            f"--target {target.text}: pods are placed through connections without TLS, and on etcd without a user"
-        )
     if processes != 1:
         raise ConfigError("--processes is for --engine grpcio; the fast engine has --load-threads")
-    if _uses_tls(spec):
-        if spec.kind == "zookeeper":
-            raise ConfigError(f"--target {target.text}: kvbench does not speak TLS to ZooKeeper; use its plain port")
-        raise ConfigError(f"--target {target.text}: the fast engine does not speak TLS; add --engine grpcio")
-    if spec.user and spec.kind == "etcd":
-        raise ConfigError(f"--target {target.text}: the fast engine does not log in to etcd; add --engine grpcio")
-
-
-def _uses_tls(spec: TargetSpec) -> bool:
-    return spec.credentials.uses_tls
 
 
 def check_plan(plan: Plan, target: Target) -> None:

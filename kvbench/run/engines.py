@@ -1,9 +1,7 @@
 """The engine that was asked for, made for one target."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 
-from kvbench.admin.addresses import numeric_address
 from kvbench.config.pods import PodsWorkload
 from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.load.interface import LoadEngine
@@ -66,12 +64,10 @@ def make_engine(
         from kvbench.load.grpcio.engine import GrpcioEngine
 
         return GrpcioEngine(plan, spec.credentials, addresses, processes)
-    # Event loops know one address of each member; grpcio and the administrative calls try all of a name.
-    found = [numeric_address(address) for address in addresses]
     if placing is not None:
         from kvbench.control.engine import ControlEngine
 
-        return ControlEngine(placing, plan, spec.kind, found, spec.user, spec.password)
+        return ControlEngine(placing, plan, spec.kind, addresses, spec.credentials)
     from kvbench.load.engine import FastEngine
 
-    return FastEngine(replace(plan, user=spec.user, password=spec.password), spec.kind, found)
+    return FastEngine(plan, spec.kind, addresses, credentials=spec.credentials)

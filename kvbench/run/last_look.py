@@ -38,7 +38,7 @@ class LastLook:
     plan: Plan
     spec: TargetSpec
     addresses: list[str]
-    """Of every member, as numbers."""
+    """Of every member."""
     label: str
     """The target, for people."""
     display: Display
@@ -73,9 +73,8 @@ class LastLook:
         plan = replace(
             self.plan, operations=(Operation(Kind.GET, 1.0),), phases=(phase,), clients=min(CLIENTS, len(keys)),
             connections=connections, watchers=0, watch_connections=0, threads=1, think_time_s=0.0, cpus=(),
-            user=self.spec.user, password=self.spec.password,
         )  # fmt: skip
-        engine = FastEngine(plan, self.spec.kind, addresses, keys)
+        engine = FastEngine(plan, self.spec.kind, addresses, keys, credentials=self.spec.credentials)
         try:
             engine.open()
             view = PhaseView(self.label, phase.name, 0.0, phase.count)

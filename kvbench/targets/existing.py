@@ -2,7 +2,6 @@
 
 import ssl
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 from kvbench.targets.asking import why_no_answer
@@ -11,7 +10,9 @@ from kvbench.targets.probes import PROBES
 from kvbench.targets.running import Member, TargetError
 from kvbench.targets.scraping import scrapers_of
 from kvbench.targets.spec import TargetSpec
+from kvbench.targets.tls_check import require_handshake, require_plain_text
 from kvbench.targets.versions import known_data_bug, version_key
+from kvbench.tls.files import CredentialsError
 
 
 class ExistingCluster:
@@ -84,9 +85,12 @@ class ExistingCluster:
         self._probe.close()
 
     def _ask_version(self, address: str) -> str:
+        require_handshake(self.spec, address)
         version = self._probe.version(address)
         self._probe.require_serving(address)
         if version is None:
+            if self._tls is None:
+                require_plain_text(self.spec, address)
             why = why_no_answer(address, self._tls)
             raise TargetError(f"{self.spec.kind} at {address} does not answer: {why}", self._probe.remedy())
         return version
@@ -94,23 +98,7 @@ class ExistingCluster:
 
 def tls_context(spec: TargetSpec) -> ssl.SSLContext | None:
     """The TLS settings of ``spec``, None for plain connections. Raises TargetError for a file that cannot be read."""
-    if not (spec.tls_ca or spec.tls_cert):
-        return None
-    for option, name in (("ca", spec.tls_ca), ("cert", spec.tls_cert), ("key", spec.tls_key)):
-        if name:
-            try:
-                Path(name).read_bytes()
-            except OSError as error:
-                raise TargetError(
-                    f"cannot read {name} ({option}=): {error.strerror}", "give the path of a PEM file that you may read"
-                ) from error
     try:
-        context = ssl.create_default_context(cafile=spec.tls_ca or None)
-        if spec.tls_cert:
-            context.load_cert_chain(spec.tls_cert, spec.tls_key)
-    except (ssl.SSLError, ValueError) as error:
-        files = ", ".join(name for name in (spec.tls_ca, spec.tls_cert, spec.tls_key) if name)
-        raise TargetError(
-            f"cannot use {files}: {error}", "they must be PEM files, the key without a passphrase"
-        ) from error
-    return context
+        return spec.credentials.ssl_context()
+    except CredentialsError as error:
+        raise TargetError(error.what, error.remedy) from error

@@ -20,6 +20,8 @@ class TargetSpecError(Exception):
 
 
 DEFAULT_PORTS = {kind.name: kind.default_port for kind in STORE_KINDS.values()}
+PASSWORD = re.compile(r"(password\s*=)(?:(?![,&]\s*\w+=)[^\0\n])*", re.IGNORECASE)
+"""Matches up to the next option, so that a password with a stray comma in it is hidden whole."""
 _ITEM = re.compile(r"""\s*(?:(?:command|build)=(?:[^,&"']|&&|"(?:\\.|[^"\\])*"|'[^']*')*|[^,&]*)""")
 """One option. In a command && is part of it, and whatever is in quotes; elsewhere commas and & separate."""
 

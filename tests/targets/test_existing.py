@@ -100,8 +100,8 @@ def test_tls(newest_etcd: FoundServer, tmp_path: Path) -> None:
         assert ExistingCluster(spec).describe()["tls"] is True
         with pytest.raises(TargetError) as caught:
             ExistingCluster(parse_target(f"etcd://127.0.0.1:{port}"))
-        assert "ca=file.pem" in caught.value.remedy
-        with pytest.raises(TargetError, match=r"does not answer: its certificate is not accepted: "):
+        assert "ca=FILE" in caught.value.remedy
+        with pytest.raises(TargetError, match=r"is not accepted: self.signed"):
             ExistingCluster(
                 parse_target(f"etcd://127.0.0.1:{port}?cert={certificate},key={certificate.parent}/key.pem")
             )
@@ -110,9 +110,9 @@ def test_tls(newest_etcd: FoundServer, tmp_path: Path) -> None:
 
 
 def test_certificates_that_cannot_be_used(tmp_path: Path) -> None:
-    with pytest.raises(TargetError, match=r"cannot read .*missing.pem \(ca=\)"):
+    with pytest.raises(TargetError, match=r"cannot read the CA certificate .*missing.pem"):
         tls_context(parse_target(f"etcd://h:1?ca={tmp_path / 'missing.pem'}"))
     broken = tmp_path / "broken.pem"
     broken.write_text("no certificate")
-    with pytest.raises(TargetError, match="cannot use"):
+    with pytest.raises(TargetError, match="holds no certificate"):
         tls_context(parse_target(f"etcd://h:1?ca={broken}"))

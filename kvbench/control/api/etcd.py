@@ -3,6 +3,7 @@
 Objects are read where they came to lie, in the read buffer or in the client's arena; nothing is copied.
 """
 
+from kvbench.client import etcd_tokens
 from kvbench.client.etcd_receive import on_headers
 from kvbench.client.etcd_submit import start_call, start_data
 from kvbench.control.api.api_records import (
@@ -259,6 +260,9 @@ def read_objects(api: Api, buf: Buffer, where: int) -> int:
             reader["stage"] = WATCHING
             reader["resume"] = 1
         elif tag == _CANCELED:
+            # Possibly for its token. If not, a new one does no harm.
+            call = api.etcd.links[reader["connection"]]["calls"][reader["place"]]
+            etcd_tokens.refuse(api.etcd.shared[0]["token"], call["token"])
             # Its revision has been compacted away.
             reader["resume"] = 0
             return STREAM_ENDED

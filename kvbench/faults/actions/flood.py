@@ -3,7 +3,7 @@
 import resource
 import time
 from contextlib import closing, suppress
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 
 import psutil
 
@@ -107,7 +107,7 @@ class Flood(Action):
         with closing(Helper("flood", "kvbench.faults.flooder")) as flooder:
             flooder.call(
                 "start", of=self.of, count=self.size, number=injection.number, kind=cluster.spec.kind,
-                addresses=addresses,
+                addresses=addresses, login=asdict(cluster.spec.credentials),
             )  # fmt: skip
             injection.undo_at += time.monotonic() - launched
             injection.begin()

@@ -34,7 +34,9 @@ class HandOver(Action):
             raise TargetError("leadership cannot be handed over: no other member is up")
         cluster = injection.cluster
         successor = cluster.members[injection.random().choice(injection.others)]
-        with closing(connect(cluster.spec.kind, [member.address for member in cluster.members])) as admin:
+        with closing(
+            connect(cluster.spec.kind, [member.address for member in cluster.members], cluster.spec.credentials)
+        ) as admin:
             assert isinstance(admin, EtcdAdmin)
             injection.begin(f"leadership handed over from {injection.names[0]} to {successor.name}")
             admin.move_leader(successor.address)

@@ -72,4 +72,8 @@ def start_empty(cluster: LocalCluster, member: int) -> None:
     from kvbench.faults.rejoining import make_folder
 
     addresses = [split_address(each.address) for each in cluster.members]
-    cluster.start_member(member, True, lambda folder: make_folder(folder / DATA, cluster.token, addresses, member))
+    cluster.start_member(
+        member,
+        True,
+        lambda folder: make_folder(folder / DATA, cluster.token, addresses, member, cluster.spec.credentials),
+    )
