@@ -18,6 +18,7 @@ from kvbench.measure import machine
 from kvbench.ops.kinds import Kind
 from kvbench.run.rehearsal import check_snapshot
 from kvbench.run.request import ExitCode, RunFailure, RunRequest, Target
+from kvbench.store_kinds import STORE_KINDS
 from kvbench.targets.cache import Progress, silent
 from kvbench.targets.existing import ExistingCluster
 from kvbench.targets.launch import check_startable
@@ -98,7 +99,7 @@ def check_runnable(request: RunRequest, progress: Progress = silent) -> None:
             # Asks every member for its version: one that does not answer, or a certificate that cannot be read.
             cluster = ExistingCluster(target.spec)
             try:
-                cluster.require_connections(connections)
+                cluster.require_connections(connections if request.pool is None else 0)
             finally:
                 cluster.stop()
 
@@ -125,6 +126,8 @@ def check_plan(plan: Plan, target: Target) -> None:
         )
     if target.spec.store_kind.hierarchical:
         check_path(plan.keys.prefix, target)
+    if plan.max_rate_ops_s and target.spec.kind not in STORE_KINDS:
+        raise ConfigError(f"--target {target.text}: --max-rate caps requests to a store; use --set store.pods_s=...")
     if not target.spec.is_local and not plan.keys.prefix.endswith("/"):
         raise ConfigError(
             f'--target {target.text}: on a cluster that kvbench did not start, keys.prefix ("{plan.keys.prefix}") has'
