@@ -49,7 +49,7 @@ def kvbench() -> None:
               help="Folder for the results; has to be empty.  [default: results/WORKLOAD/DATE-TIME]")  # fmt: skip
 @click.option("--json", "as_json", is_flag=True, help="Print summary.json to standard output and nothing else.")
 @click.option("--engine", type=click.Choice(["fast", "grpcio"]), default="fast", show_default=True,
-              help="grpcio: slower, for etcd with TLS or user and password.")  # fmt: skip
+              help="grpcio: etcd only, far more CPU; for TLS where there is no OpenSSL library.")  # fmt: skip
 @click.option("--processes", type=click.IntRange(1, 256), default=1, show_default=True,
               help="Worker processes of the grpcio engine.")  # fmt: skip
 @click.option("--load-threads", type=int, default=None,

@@ -1,6 +1,6 @@
-"""The plain engine for etcd: worker processes that speak through grpcio. Slower than the fast engine, and it can more.
+"""The plain engine for etcd: worker processes that speak through grpcio. The oracle for the fast engine.
 
-It does TLS, users and passwords. Requests are chosen and counted by the fast engine's own kernels, so both do the same
+Its TLS needs no OpenSSL library. Requests are chosen and counted by the fast engine's own kernels, so both do the same
 for the same plan; what differs is the cost of a request, some 150 µs of client CPU against a few.
 
 Each process runs one asyncio loop over grpc.aio: measured with 256-byte keys and values on two cores, a put cost 131
