@@ -15,7 +15,8 @@ from kvbench.admin.addresses import join_address
 from kvbench.admin.credentials import Credentials
 from kvbench.client import etcd
 from kvbench.client.etcd_records import EtcdClient
-from kvbench.jit.records import Numbers
+from kvbench.jit import compile_for
+from kvbench.jit.records import Numbers, new_table
 from kvbench.load import merge, recorder
 from kvbench.load.access import Access
 from kvbench.load.duration import durations
@@ -23,9 +24,10 @@ from kvbench.load.interface import EngineError
 from kvbench.load.load_records import END_REASONS, NEVER_NS, SHARED_STOP, STOP_DRAIN, STOP_NOW, CommonPhase
 from kvbench.load.plan import Phase, Plan
 from kvbench.measure.threads import own_tid, schedstat
+from kvbench.net import table
 from kvbench.net.net_records import Net
 from kvbench.ops.errors import ErrorCode
-from kvbench.ops.results import PhaseResult, ThreadUse
+from kvbench.ops.results import HistogramCount, PhaseResult, ThreadUse
 from kvbench.stats.phase_total import PhaseTotal
 
 OPENING, WORKING, CLOSING = "opening", "working", "closing"
@@ -133,6 +135,11 @@ class ThreadedEngine(Generic[T]):
     def threads(self) -> list[LoopThread]:
         """Every thread that took part in this phase."""
         return [*self.shares, *self.retired, *self.helpers]
+
+    def _compile_others(self, record: recorder.Recorder) -> None:
+        """Compile the kernels that Python calls beside the loop, so that no phase waits for the compiler."""
+        compile_for(recorder.collect, (record.counts, 0, 0, 0, 0, new_table(HistogramCount, 1)))
+        compile_for(table.close_all, (self.shares[0].net,))
 
     def running(self) -> bool:
         """Whether any thread is still working."""
