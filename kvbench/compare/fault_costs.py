@@ -107,7 +107,7 @@ def worst_of_each(faults: Sequence[Mapping[str, Any]]) -> Iterator[Mapping[str, 
 
 def called(operation: str, operations: Sequence[str]) -> str:
     """ "writes" or "reads" where a phase has one such operation, else the operation's own name."""
-    for word, kinds in (("writes", WRITES), ("reads", READS)):
+    for word, kinds in (("writes", WRITES), ("reads", READS), ("a pod placed", ("pod",))):
         if operation in kinds and sum(each in kinds for each in operations) == 1:
             return word
     return f"any {operation}"

@@ -1,6 +1,6 @@
 """What came of a workload's events: the "events" of the summary's "scheduling"."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -14,8 +14,8 @@ from kvbench.stats.outages import Seen
 class Placings:
     """When pods were placed: the first and the last time in each step of the timeline."""
 
-    def __init__(self) -> None:
-        self._times_ns = [np.zeros(0, np.int64)]
+    def __init__(self, times_ns: Sequence[int] = ()) -> None:
+        self._times_ns = [np.array(times_ns, np.int64)]
 
     def add(self, rows: Seen) -> None:
         """Take in rows of the timeline."""
@@ -32,20 +32,27 @@ def outcomes(
     workload: PodsWorkload, leading: Share, followers: Mapping[int, Share], placings: Placings
 ) -> list[dict[str, Any]]:
     """An entry for each event. ``followers``: by event, the scheduler that was started after it."""
-    start_ns, store = int(leading.row["start_ns"]), workload.store
+    start_ns = int(leading.row["start_ns"])
     end_s = int(min(leading.row["end_ns"], leading.row["last_ns"]) - start_ns) / 1e9
+    entries = [
+        {"what": event.what, "title": event.title}
+        | (of_scheduler(event, followers.get(each)) if event.what == KILL else of_nodes(event, leading, each, start_ns))
+        for each, event in enumerate(workload.events)
+    ]
+    return with_gaps(workload, entries, placings, end_s)
+
+
+def with_gaps(
+    workload: PodsWorkload, entries: list[dict[str, Any]], placings: Placings, end_s: float
+) -> list[dict[str, Any]]:
+    """Add to each event's entry the longest time without a placed pod, up to the next event or fault."""
+    store = workload.store
     starts_s = [event.at_s for event in workload.events] + [fault.at_s for fault in workload.faults]
-    entries = []
-    for number, event in enumerate(workload.events):
-        if event.what == KILL:
-            entry = of_scheduler(event, followers.get(number))
-        else:
-            entry = of_nodes(event, leading, number, start_ns)
+    for event, entry in zip(workload.events, entries, strict=True):
         # A gap means something only while pods keep arriving.
         if store.pods_s and store.duration_s and event.at_s < end_s:
             until_s = min(each for each in (*starts_s, end_s) if each > event.at_s)
             entry["unavailable_s"] = placings.longest_gap_s(event.at_s, until_s)
-        entries.append({"what": event.what, "title": event.title, **entry})
     return entries
 
 

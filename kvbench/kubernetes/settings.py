@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from kvbench.config.pods import PodsWorkload
+from kvbench.config.pods_events import KILL
 from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.targets.kubernetes_files import GATES
 from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec
@@ -59,8 +60,7 @@ def why_not(spec: TargetSpec, workload: PodsWorkload | None) -> str:
         "store.reports": store.reports > 0,
         "store.events": store.events > 0,
         "disruptionBudgets": bool(workload.options.budgets),
-        "events": bool(workload.events),
-        "faults": bool(workload.faults),
+        f'events.what = "{KILL}"': any(event.what == KILL for event in workload.events),
     }
     lacking = [name for name, is_given in given.items() if is_given]
     if not lacking:

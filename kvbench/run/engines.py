@@ -51,10 +51,13 @@ def make_engine(
     """
     if isinstance(running, LocalKubernetes) and placing is not None:
         from kvbench.kubernetes.benchmark.engine import BenchmarkEngine
+        from kvbench.kubernetes.disrupted import DisruptedEngine
         from kvbench.kubernetes.engine import KubernetesEngine
 
         if isinstance(placing, BenchmarkWorkload):
             return BenchmarkEngine(placing, plan, running)
+        if placing.faults or placing.events:
+            return DisruptedEngine(placing, plan, running)
         return KubernetesEngine(placing, plan, running)
     if spec.kind == MEMORY and placing is not None:
         from kvbench.control.memory import MemoryEngine

@@ -58,3 +58,13 @@ def test_failures_count_for_the_fault_that_they_are_due_to() -> None:
 def test_a_fault_that_begins_before_the_last_one_was_undone_is_named() -> None:
     first, second = faults_of(result(), [begun(1, 5), begun(2, 10), undone(1, 12), undone(2, 15)], timeline())
     assert (first["overlapped_by"], second["overlapped_by"]) == ("m2 killed", None)
+
+
+def test_a_member_has_an_outage_of_its_own_only_while_it_has_clients() -> None:
+    """All clients are on m2 from 10 s to 20 s, and on m1 before and after."""
+    seen = timeline()
+    seen.rows["member"][1000:2000] = 1
+    events = [begun(number, at_s) | {"members": ["m1"]} for number, at_s in enumerate((5, 10, 20), 1)]
+    _, without, returned = (fault["operations"]["put"] for fault in faults_of(result(), events, seen))
+    assert without["clients_of_lost"] is None
+    assert returned["clients_of_lost"]["unavailable_s"] <= 0.01

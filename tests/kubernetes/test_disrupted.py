@@ -1,0 +1,59 @@
+"""Faults and node events beneath the real kube-apiserver and kube-scheduler."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kvbench.kubernetes.listing import node_of
+from kvbench.kubernetes.tally import Tally
+from tests.kubernetes.test_placing import run
+
+MS = 1_000_000
+
+
+def test_the_node_is_read_from_a_stored_pod() -> None:
+    def field(number: int, content: bytes) -> bytes:
+        return bytes([number << 3 | 2, len(content)]) + content
+
+    def stored(spec: bytes) -> bytes:
+        return b"k8s\0" + field(1, field(2, b"Pod")) + field(2, field(1, field(1, b"web")) + field(2, spec))
+
+    assert node_of(stored(field(3, b"Always") + field(10, b"node-7"))) == "node-7"
+    assert node_of(stored(field(3, b"Always"))) == ""
+
+
+def test_the_timeline_has_placed_pods_and_failed_creations() -> None:
+    tally = Tally("measure", ("create", "pod"), 100 * MS)
+    tally.done(0, 100 * MS, 100 * MS, 110 * MS)
+    tally.done(1, 100 * MS, 100 * MS, 175 * MS)
+    tally.failed(0, 14, 120 * MS, 190 * MS)
+    rows = tally.take_timeline(1, deadline_ns=50 * MS)
+    assert rows[["operation", "code", "due", "step", "late"]].tolist() == [(1, 0, 0, 7, 1), (1, 14, 2, 9, 0)]
+    assert not len(tally.take_timeline(1, deadline_ns=50 * MS))
+
+
+def measured(folder: Path, workload: str) -> Any:
+    done = run(folder, workload, "--target", "kubernetes", "--set", "store.pods_s=5")
+    assert done.returncode == 0, done.stderr
+    result = json.loads(done.stdout)["runs"][0]
+    listing = result["scheduling"]["listing"]
+    assert listing["stored"] > 0 and listing["unlisted"] == listing["phantom"] == listing["stale"] == 0
+    return result
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_placing_resumes_after_the_api_server_was_cut_off(kubernetes: str, tmp_path: Path) -> None:
+    (fault,) = measured(tmp_path, "k8s-cut-off")["faults"]
+    assert fault["operations"]["pod"]["unavailable_to_s"] is not None and fault["helper_cores"]["relay"] > 0
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_new_nodes_get_pods_and_those_of_drained_nodes_are_replaced(kubernetes: str, tmp_path: Path) -> None:
+    scheduling = measured(tmp_path, "k8s-scale-and-drain")["scheduling"]
+    joined, drained = scheduling["events"]
+    assert joined["first_pod_s"] is not None and drained["replaced"] == drained["pods"] > 0
+    assert scheduling["listing"]["stored"] == scheduling["created"]
