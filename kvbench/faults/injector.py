@@ -28,7 +28,7 @@ AFTER_STEPS = 60_000_000_000 // STEP_NS
 
 
 @dataclass
-class During:
+class Injector:
     """What breaks, or is said to be broken, during the phases of one run. One thread calls."""
 
     engine: LoadEngine

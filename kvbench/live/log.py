@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from kvbench.artifact import schema
-from kvbench.faults.injector import During
+from kvbench.faults.injector import Injector
 from kvbench.live.replay import Occurrence
 from kvbench.live.state import Entry
 
@@ -15,7 +15,7 @@ from kvbench.live.state import Entry
 class Log:
     """Listens to the injector's events, which come from the faults' own threads."""
 
-    def __init__(self, injector: During, role_of: Callable[[str], str]) -> None:
+    def __init__(self, injector: Injector, role_of: Callable[[str], str]) -> None:
         self.entries: list[Entry] = []
         self.occurrences: list[Occurrence] = []
         self._injector, self._role_of = injector, role_of

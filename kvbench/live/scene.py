@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from kvbench.config.application import ApplicationEvent
 from kvbench.config.workload import Workload
-from kvbench.faults.injector import During
+from kvbench.faults.injector import Injector
 from kvbench.faults.schedule import NotInjectedError
 from kvbench.live import replay
 from kvbench.live.application import BUTTONS, Application
@@ -26,7 +26,7 @@ HEALTH_CHANGED = "health_changed"
 class Scene:
     """One thread at a time may call its methods."""
 
-    def __init__(self, workload: Workload, label: str, injector: During) -> None:
+    def __init__(self, workload: Workload, label: str, injector: Injector) -> None:
         self._workload, self._label, self._injector = workload, label, injector
         self._store = StoreView(workload.plan, injector)
         self._controls = Controls(injector.testbed, injector.faults) if injector.testbed else None

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from kvbench.config.source import ConfigError
 from kvbench.config.workload import Workload
-from kvbench.faults.injector import During
+from kvbench.faults.injector import Injector
 from kvbench.faults.schedule import NotInjectedError
 from kvbench.live import terminal
 from kvbench.live.scene import Scene
@@ -52,7 +52,7 @@ class LiveSession:
         """The phase's totals."""
         self._display.phase_done(phase)
 
-    def attach(self, label: str, injector: During) -> None:
+    def attach(self, label: str, injector: Injector) -> None:
         """Start following a run."""
         self._state, self._printed_s = State(self._workload.name, label), 0.0
         self.say(f"live page: {self._server.url}")

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from kvbench.faults.injector import During
+from kvbench.faults.injector import Injector
 from kvbench.live.controls import CLUSTER, Offer
 from kvbench.live.health import WINDOW_S, Counts, Health, count_outcomes
 from kvbench.live.polling import Endpoints, stop_all
@@ -22,7 +22,7 @@ from kvbench.targets.running import Member
 class StoreView:
     """Writes to the store, through the canary, only if kvbench started it."""
 
-    def __init__(self, plan: Plan, injector: During) -> None:
+    def __init__(self, plan: Plan, injector: Injector) -> None:
         target = injector.target
         self._injector = injector
         self._store = store = target.store if isinstance(target, LocalKubernetes) else target

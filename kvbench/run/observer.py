@@ -2,13 +2,13 @@
 
 from typing import Protocol
 
-from kvbench.faults.injector import During
+from kvbench.faults.injector import Injector
 
 
 class Observer(Protocol):
     """Called by the run's own thread, in this order, once for each target and repeat."""
 
-    def attach(self, label: str, injector: During) -> None:
+    def attach(self, label: str, injector: Injector) -> None:
         """The servers are up and the first phase is about to start."""
 
     def detach(self) -> None:

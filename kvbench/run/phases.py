@@ -9,7 +9,7 @@ from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError
 from kvbench.artifact.writer import Writer
 from kvbench.control.interface import PodsEngine
-from kvbench.faults.injector import During
+from kvbench.faults.injector import Injector
 from kvbench.load.interface import LoadEngine, Progress
 from kvbench.load.plan import Phase
 from kvbench.measure.sampler import Sampler
@@ -48,7 +48,7 @@ class PhaseLoop:
     interruption: Interruption
     timeout_s: float
     """Of the plan's requests."""
-    during: During | None = None
+    injector: Injector | None = None
     """What is broken meanwhile."""
     stop_rules: Sequence[StopRule] = ()
     lost_workers: Mapping[str, str] = field(default_factory=dict)
@@ -67,8 +67,8 @@ class PhaseLoop:
             self.writer.phase_started(phase.name, measured=phase.measured, arrival=phase.arrival)
             self.sampler.sample_now()
             self.engine.start_phase(phase)
-            if self.during is not None:
-                self.during.begin(phase)
+            if self.injector is not None:
+                self.injector.begin(phase)
             while True:
                 time.sleep(POLL_S)
                 # Asked before the poll, which then has all that the threads left.
@@ -78,8 +78,8 @@ class PhaseLoop:
                 watch.check_workers()
                 watch.check_stop_rules(progress, part)
                 watch.note()
-                if self.during is not None:
-                    watch.disturb(self.during)
+                if self.injector is not None:
+                    watch.disturb(self.injector)
                 if not running:
                     break
                 watch.look(progress)
@@ -89,8 +89,8 @@ class PhaseLoop:
                 self.display.update(view)
             self.sampler.sample_now()
             result = self.engine.finish_phase()
-            if self.during is not None:
-                watch.mend(self.during)
+            if self.injector is not None:
+                watch.mend(self.injector)
             if watch.failure is not None:
                 ended = "interrupted" if watch.failure.code == ExitCode.INTERRUPTED else "failed"
                 result = replace(result, end_reason=ended)
@@ -162,24 +162,24 @@ class _Watch:
         except ArtifactError as error:
             self._cannot_write(error)
 
-    def disturb(self, during: During) -> None:
+    def disturb(self, injector: Injector) -> None:
         """Let faults go on, and take in what clients saw of them."""
         if self._disk_full:
             return
         try:
-            during.look()
+            injector.look()
         except ArtifactError as error:
             self._cannot_write(error)
-        if during.failure is not None:
-            self.end(self._broken(during.failure))
-        if during.is_under_way:
+        if injector.failure is not None:
+            self.end(self._broken(injector.failure))
+        if injector.is_under_way:
             # A cluster that is down because it was to be is not lost.
             self._alive_at = time.monotonic()
 
-    def mend(self, during: During) -> None:
+    def mend(self, injector: Injector) -> None:
         """The phase is over: all members are to serve again."""
         try:
-            during.finish(go_on=self.failure is None)
+            injector.finish(go_on=self.failure is None)
         except ArtifactError as error:
             self._cannot_write(error)
         except TargetError as error:
