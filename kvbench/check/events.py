@@ -16,6 +16,8 @@ from kvbench.ops.history import ABSENT, CAS, DELETE, EVENT, OK, UNKNOWN, WATCH, 
 
 History = npt.NDArray[np.void]
 Int64s = npt.NDArray[np.int64]
+RECONNECT = 1 << 32
+"""The load engine adds this to a connection's ``session`` each time that it connects."""
 
 
 class Watched:
@@ -101,7 +103,8 @@ def shared_watches(history: History, received: Int64s) -> Iterator[tuple[Int64s,
     """ZooKeeper: watchers of one key share a watch within their session. Their WATCHes, its EVENTs, and whether some of
     them have no later session.
     """
-    sessions, keys = history["session"][received], history["key"][received]
+    # The client sets its watches again after it reconnects, so they belong to the connection in all its lives.
+    sessions, keys = history["session"][received] % RECONNECT, history["key"][received]
     order = np.lexsort((received, keys, sessions))
     received, sessions, keys = received[order], sessions[order], keys[order]
     if len(received) == 0:

@@ -101,8 +101,8 @@ class Application:
         health = self.health
         reason = health.reason + ("" if self._watcher.is_connected else "; using the last known replicas")
         return Service(
-            "Application", "requests/s", health.rate, self._p99_ms, health.is_healthy, reason, nodes, BUTTONS,
-            list(health.chart),
+            "Application", "requests/s", health.rate, self._p99_ms if health.rate else None, health.is_healthy, reason,
+            nodes, BUTTONS, list(health.chart),
         )  # fmt: skip
 
     def close(self) -> None:
@@ -121,7 +121,7 @@ class Application:
         seconds = [part.histograms for engine in engines if (part := engine.poll()[1]) is not None]
         if seconds:
             buckets, counts = histograms.of(np.concatenate(seconds), RESPONSE, None)
-            self._p99_ms = percentiles.value_at(buckets, counts, 990_000) / 1e6 if len(buckets) else None
+            self._p99_ms = percentiles.value_at(buckets, counts, 990_000) / 1e6 if len(buckets) else self._p99_ms
         rows = np.concatenate([engine.seen() for engine in engines])
         self.answered += int(rows["count"][rows["code"] == 0].sum())
         self.failed += int(rows["count"][rows["code"] != 0].sum())

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.check.events import check_events
+from kvbench.check.events import check_events, check_notifications
 from kvbench.check.findings import Verdict, Violation
 from kvbench.check.leases import GRACE_NS, check_leases
 from kvbench.check.promises import LAST_LOOK, Judgement
@@ -216,13 +216,14 @@ class RunCheck:
     def settle(self, restores: list[Restore]) -> None:
         """Let watches tell what they still have to, for a while."""
         deadline = time.monotonic() + SETTLE_S
+        check = check_events if self.spec.store_kind.watches_carry_revisions else check_notifications
         events = -1
         while time.monotonic() < deadline:
             run_phase(self.engine, QUIET)
             rows = self.engine.history.rows()
             rows = rows[split_branches(rows, restores)[-1]]
             before, events = events, int((rows["act"] == EVENT).sum())
-            if events == before and not (self.spec.store_kind.watches_carry_revisions and check_events(rows)):
+            if events == before and not check(rows):
                 return
 
 

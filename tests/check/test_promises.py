@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from kvbench.check.promises import LAST_LOOK, judge
+from kvbench.load.history import SESSIONS
 from kvbench.ops.history import ABSENT, CAS, EVENT, HISTORY, NEVER, OK, OLD_READ, READ, REFUSED, UNKNOWN, WATCH, WRITE
 
 Row = tuple[int, ...]
@@ -33,6 +34,13 @@ def test_what_was_written_last_is_found_in_the_end(kind: str) -> None:
         judgement = judge(np.array([*WRITES, last], HISTORY), kind)
         assert judgement.lost_keys.tolist() == [0] and judgement.operations == 4
         assert judgement.violations[0].what.startswith("key 0: ")
+
+
+def test_a_zookeeper_watch_outlives_a_reconnect() -> None:
+    watch = row(0, WATCH, ABSENT, 1, client=7, session=SESSIONS + 3)
+    stale, last = (row(9, EVENT, value, 0, client=7, session=2 * SESSIONS + 3) for value in (12, 13))
+    assert wrong("zookeeper", watch, *WRITES, last) == []
+    assert wrong("zookeeper", watch, *WRITES, stale) == ["key 0: a watch did not tell of the last write"]
 
 
 def test_a_key_that_a_second_look_finds_is_not_lost() -> None:
