@@ -40,6 +40,7 @@ def local_cluster(count: int) -> Iterator[LocalCluster]:
         log = Path(folder) / "workers.log"
         settings = pickle.dumps((cluster.scheduler_address, security, folder))
         processes = [stack.enter_context(_start_worker(settings, log)) for _ in range(count)]
+        assert cluster.scheduler is not None
         deadline = time.monotonic() + START_TIMEOUT_S
         while len(cluster.scheduler.workers) < count:
             if time.monotonic() > deadline or any(process.poll() is not None for process in processes):
