@@ -12,7 +12,7 @@ from kvbench.sched.labels import NodeLabels
 from kvbench.sched.matching import all_hold, pinned_names
 from kvbench.sched.objects import DEFAULT_CPU, DEFAULT_MEMORY, Budget, Node, Pod
 from kvbench.sched.placing import refresh_all
-from kvbench.sched.rules import Rules, rule_table, share_table
+from kvbench.sched.rules import PodIndex, Rules, rule_table, share_table
 from kvbench.sched.state import (
     MEMORY_MAX,
     NODES_MAX,
@@ -160,13 +160,13 @@ def new_views(kinds: Sequence[Pod], labels: NodeLabels) -> tuple[Views, Column]:
 
 def new_rows(kinds: Sequence[Pod], labels: NodeLabels) -> tuple[Rows, Column, Column]:
     """Counts, all 0, and the rules and shares of each kind of pod; where those of a kind begin."""
-    rules = Rules(labels)
+    rules = Rules(labels, PodIndex(kinds))
     own = [rules.own(pod, labels.selected(pod)) if pod.spreads else rules.own(pod, EVERYWHERE) for pod in kinds]
-    by_kind = [[*mine, *theirs] for mine, theirs in zip(own, rules.others(kinds), strict=True)]
-    shares = [rules.shares(pod) for pod in kinds]
+    by_kind = [[*mine, *theirs] for mine, theirs in zip(own, rules.others(), strict=True)]
+    shares = rules.shares()
     row = new_table(Row, max(len(rules.rows), 1))
     domains = [int(domain.max(initial=-1)) + 1 for domain in rules.topologies]
-    for position, (topology, _) in enumerate(rules.rows):
+    for position, (topology, _, _) in enumerate(rules.rows):
         row[position]["topology"], row[position]["domains"] = topology, domains[topology]
     # One more each, so that what is in no domain can be looked up like the rest.
     row["first"] = np.cumsum(row["domains"] + 1) - row["domains"] - 1

@@ -109,6 +109,11 @@ class Replay:
         """Repeats while that helps: a pod that is placed may be what another one waits for."""
         pending, spec_of = self.scheduler.unplaced, self.scheduler.state.pods.spec
         count = 0
+        if pending:
+            # kube-scheduler's threads find nodes in varying order, and some benchmarks rely on that to spread ties.
+            general = self.scheduler.state.general[0]
+            general["next_node"] = (general["next_node"] + 1) % general["nodes"]
+            self.scheduler.state.kept.seen[:] = -1
         while pending and len(pending) != count:
             count = len(pending)
             groups = dict.fromkeys(self._group_of[pod] for pod in pending if pod in self._group_of)

@@ -5,6 +5,7 @@ already have a say, too: those that stay away from the newcomer, and those that 
 these, it is the newcomer that has to match the term.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -14,7 +15,7 @@ import numpy as np
 from kvbench.jit.records import R, Table, new_table
 from kvbench.sched.labels import Kinds, NodeLabels
 from kvbench.sched.matching import all_hold, ports_conflict, term_matches
-from kvbench.sched.objects import HOSTNAME, HostPort, Pod, PodTerm, Spread
+from kvbench.sched.objects import HOSTNAME, HostPort, Pod, PodTerm, Requirements, Spread
 from kvbench.sched.state import Column, Rule, RuleKind, Share
 
 Amount = Callable[[Pod], int]
@@ -32,15 +33,33 @@ class PodRule:
     domains_min: int = 1
 
 
+class PodIndex:
+    """Pods by label, so that thousands of selectors need not each look at thousands of pods."""
+
+    def __init__(self, pods: Sequence[Pod]) -> None:
+        self.pods = pods
+        self._by_label: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
+        for position, pod in enumerate(pods):
+            for label in pod.labels:
+                self._by_label[label].append(position)
+
+    def candidates(self, selector: Requirements | None) -> Sequence[int]:
+        """Positions that include all pods that match."""
+        exact = (each for each in selector or () if each.operator == "In" and len(each.values) == 1)
+        found: list[Sequence[int]] = [self._by_label[each.key, each.values[0]] for each in exact]
+        return min(found, key=len, default=range(len(self.pods)))
+
+
 @dataclass
 class Rules:
     """Rows, and the domains that they count by, as pods turn out to need them."""
 
     labels: NodeLabels
+    index: PodIndex
     topologies: list[Column] = field(default_factory=list)
     """By topology: the domain of each node."""
-    rows: list[tuple[int, Amount]] = field(default_factory=list)
-    """Topology, and what a pod adds."""
+    rows: list[tuple[int, Amount, Sequence[int]]] = field(default_factory=list)
+    """Topology, what a pod adds, and the only pods that may add anything."""
     _numbers: dict[Any, int] = field(default_factory=dict)
 
     def topology(self, key: str, scope: Column | None = None) -> int:
@@ -57,12 +76,12 @@ class Rules:
             self.topologies.append(domain)
         return self._numbers[name]
 
-    def row(self, name: tuple[Any, ...], topology: int, amount: Amount) -> int:
+    def row(self, name: tuple[Any, ...], topology: int, amount: Amount, candidates: Sequence[int]) -> int:
         """The row that counts ``amount`` by ``topology``; ``name`` tells what is counted."""
         full = ("row", *name, topology)
         if full not in self._numbers:
             self._numbers[full] = len(self.rows)
-            self.rows.append((topology, amount))
+            self.rows.append((topology, amount, candidates))
         return self._numbers[full]
 
     def own(self, pod: Pod, selected: Column) -> list[PodRule]:
@@ -71,7 +90,8 @@ class Rules:
 
     def _ports(self, pod: Pod) -> Iterable[PodRule]:
         for port in pod.ports:
-            yield PodRule(RuleKind.PORT, self.row(("port", port), self.topology(""), takes(port)))
+            row = self.row(("port", port), self.topology(""), takes(port), self.index.candidates(()))
+            yield PodRule(RuleKind.PORT, row)
 
     def _spreads(self, pod: Pod, selected: Column) -> Iterable[PodRule]:
         for required, kind in ((True, RuleKind.SPREAD), (False, RuleKind.SPREAD_SCORE)):
@@ -84,14 +104,16 @@ class Rules:
                 # What prefers few pods on a node looks at the node itself, whatever its label says.
                 key = "" if each.topology_key == HOSTNAME and not required else each.topology_key
                 amount = spread_counts(each, pod.namespace)
-                row = self.row(("spread", each.selector, pod.namespace), self.topology(key, scope), amount)
+                name = ("spread", each.selector, pod.namespace)
+                row = self.row(name, self.topology(key, scope), amount, self.index.candidates(each.selector))
                 yield PodRule(kind, row, each.max_skew, amount(pod) > 0, each.min_domains)
 
     def _near(self, pod: Pod) -> Iterable[PodRule]:
         terms = tuple((term.selector, term.namespaces or (pod.namespace,)) for term in pod.near)
         amount = matches_all(pod.near, pod.namespace)
         for term in pod.near:
-            row = self.row(("near", terms), self.topology(term.topology_key), amount)
+            candidates = self.index.candidates(term.selector)
+            row = self.row(("near", terms), self.topology(term.topology_key), amount, candidates)
             yield PodRule(RuleKind.AFFINITY, row, own=amount(pod) > 0)
 
     def _away(self, pod: Pod) -> Iterable[PodRule]:
@@ -104,24 +126,34 @@ class Rules:
 
     def _matching(self, term: PodTerm, namespace: str) -> int:
         name = ("matching", term.selector, term.namespaces or (namespace,))
-        return self.row(name, self.topology(term.topology_key), matches_all((term,), namespace))
+        amount = matches_all((term,), namespace)
+        return self.row(name, self.topology(term.topology_key), amount, self.index.candidates(term.selector))
 
-    def others(self, pods: Sequence[Pod]) -> list[list[PodRule]]:
-        """By pod, the rules that come of the terms of all ``pods``, wherever one of those runs."""
+    def others(self) -> list[list[PodRule]]:
+        """By pod, the rules that come of the terms of all pods, wherever one of those runs."""
+        pods = self.index.pods
         found: list[list[PodRule]] = [[] for _ in pods]
         for kind, terms_of in ((RuleKind.EXISTING_ANTI_AFFINITY, kept_away), (RuleKind.PREFERENCE, liked)):
-            terms = {stated(term, owner): owner.namespace for owner in pods for term in terms_of(owner)}
-            for term, namespace in terms.items():
-                row = self.row((kind, term), self.topology(term.topology_key), owners(term, terms_of))
-                for position, pod in enumerate(pods):
-                    if term_matches(term, namespace, pod.namespace, dict(pod.labels)):
+            owners_of: defaultdict[PodTerm, set[int]] = defaultdict(set)
+            for position, owner in enumerate(pods):
+                for term in terms_of(owner):
+                    owners_of[stated(term, owner)].add(position)
+            for term, positions in owners_of.items():
+                row = self.row((kind, term), self.topology(term.topology_key), owners(term, terms_of), [*positions])
+                matches = matches_all((term,), "")
+                for position in self.index.candidates(term.selector):
+                    if matches(pods[position]):
                         found[position].append(PodRule(kind, row, 1))
         return found
 
-    def shares(self, pod: Pod) -> list[tuple[int, int]]:
-        """Rows that a pod is counted in, and how much it adds."""
-        found = [(row, amount(pod)) for row, (_, amount) in enumerate(self.rows)]
-        return [(row, amount) for row, amount in found if amount]
+    def shares(self) -> list[list[tuple[int, int]]]:
+        """By pod, the rows that it is counted in, and how much it adds."""
+        found: list[list[tuple[int, int]]] = [[] for _ in self.index.pods]
+        for row, (_, amount, candidates) in enumerate(self.rows):
+            for position in candidates:
+                if added := amount(self.index.pods[position]):
+                    found[position].append((row, added))
+        return found
 
 
 def takes(port: HostPort) -> Amount:

@@ -100,7 +100,8 @@ class Translation:
         self._publish_nodes(operation)
 
     def _publish_nodes(self, operation: Operation) -> None:
-        nodes = tuple(self.nodes.values())
+        # A node that takes no pods may lack CPU and memory, which the engines divide by.
+        nodes = tuple(node for node in self.nodes.values() if node.pods_max)
         self._is_zoned = all(ZONE in dict(node.labels) for node in nodes)
         if nodes not in self._node_sets:
             self._node_sets.append(nodes)
@@ -130,7 +131,10 @@ class Translation:
                 roots[self._roots[group]] = None
             else:
                 single.append(number)
-        self._arrive(single)
+        for first in range(0, len(single), PODS_S):
+            self._arrive(single[first : first + PODS_S])
+            if self._unawaited:
+                self.steps.append(Retry())
         self.steps += [root.snapshot() for root in roots]
         if operation.fields["skipWaitToCompletion"]:
             self._unawaited += names
