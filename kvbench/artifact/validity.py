@@ -24,9 +24,9 @@ def why_invalid(manifest: Mapping[str, Any], entries: Entries) -> str:
     code = manifest.get("exit_code")
     if code in FAILED_EXIT_CODES:
         # A run that fails records the cause as its last warning.
-        return str((manifest.get("warnings") or [f"it ended with exit code {code}"])[-1])
+        return str((manifest.get("warnings") or [f"exit code {code}"])[-1])
     if not entries:
-        return "it did not reach a measured phase"
+        return "no measured phase was reached"
     return "" if has_success(entries) else "no request succeeded"
 
 
@@ -48,9 +48,9 @@ def why_damaged(artifact: Artifact, entries: Entries) -> str:
     try:
         recorded = _response_count(read_json(artifact.folder / schema.SUMMARY)["runs"])
     except (ArtifactError, AttributeError, KeyError, TypeError):
-        return f"its {schema.SUMMARY} is damaged"
+        return f"{schema.SUMMARY} is damaged"
     left = _response_count(entries)
-    return f"its files are damaged: they hold {left:,} of {recorded:,} response times" if left < recorded else ""
+    return f"files are damaged: they hold {left:,} of {recorded:,} response times" if left < recorded else ""
 
 
 def _response_count(entries: Entries) -> int:

@@ -66,7 +66,7 @@ def read_run(folder: Path, name: str, stretches: int = 1) -> tuple[StoredRun, Ar
     Raises NewerSchemaError.
     """
     if not (folder / schema.MANIFEST).exists():
-        return StoredRun(folder, {}, (), f"it has no {schema.MANIFEST}: it never started, or the file was lost"), None
+        return StoredRun(folder, {}, (), f"no {schema.MANIFEST} (the run never started, or the file was lost)"), None
     try:
         artifact = read(folder, by_second=False, stretches=stretches)
         entries = of_artifact(artifact, name)["runs"]

@@ -16,7 +16,7 @@ def server_commit(manifest: Mapping[str, Any]) -> str:
     target = manifest.get("target") or {}
     if target.get("commit"):
         return str(target["commit"])
-    if target.get("kind") in ("raft", "memory") and target.get("local", True):
+    if target.get("kind") in ("raft", "memory") and target.get("local", True) and target.get("source") != "binary=":
         return str(manifest.get("commit") or "")
     found = _COMMIT_IN_VERSION.search(str(target.get("version"))) or _COMMIT_IN_BUILD.search(str(target.get("build")))
     return found.group(1) if found else ""

@@ -47,7 +47,7 @@ def paired(finding: Finding) -> str:
 def allowed(threshold: Threshold) -> str:
     """A limit as the change that it allows: "up to +10 %"."""
     if threshold is NO_MORE_ERRORS:
-        return "no more than the baseline, unless --fail errors:N% sets a limit"
+        return "as many as the baseline, or set --fail errors:N%"
     if threshold.is_absolute:
         return f"up to {threshold.metric.shown(threshold.limit)}"
     direction = "down" if threshold.metric.higher_is_better else "up"

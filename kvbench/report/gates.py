@@ -15,8 +15,8 @@ COLUMNS = (
     Column("limit", is_text=True),
     Column("verdict", is_text=True),
     Column("baseline → candidate", is_text=True),
-    Column("pair by pair", is_text=True, is_long=True),
-    Column("allowed", is_text=True, is_long=True),
+    Column("pair by pair", is_text=True),
+    Column("allowed", is_text=True),
 )
 NO_VERDICT = "no verdict"
 
@@ -54,6 +54,7 @@ def _read(path: Path) -> GateView:
         (each["fail"], each["verdict"], *(each["text"][key] for key in ("measured", "paired", "allowed")))
         for each in limits
     ]
+    cells = tuple(tuple(Cell(tuple(text.split(", ", 1))) for text in row) for row in rows)
     deciding = [
         f"{each['fail'].partition(':')[0]} {each['text']['measured']}" for each in limits if each["verdict"] == verdict
     ]
@@ -68,7 +69,7 @@ def _read(path: Path) -> GateView:
         verdict,
         f"{verdict.capitalize()}: {'; '.join(deciding)}.",
         f"Is {gate['candidate']} worse than {gate['baseline']}?",
-        (Table(COLUMNS, tuple(tuple(Cell((str(text),)) for text in row) for row in rows)), Facts(tuple(facts))),
+        (Table(COLUMNS, cells), Facts(tuple(facts))),
     )
 
 

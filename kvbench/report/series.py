@@ -78,17 +78,18 @@ def by_second(runs: Sequence[RunView], values: Callable[[RunView, PhaseView], Fl
     return Series(np.concatenate([part.xs for part in parts]), np.concatenate([part.ys for part in parts]), low, high)
 
 
-def successes(_run: RunView, phase: PhaseView) -> Floats:
+def successes(run: RunView, phase: PhaseView) -> Floats:
     """Requests that succeeded in each second, of all operations; a second without any counts 0."""
-    return _counts(phase.result.completed[:, request_columns(phase.result.operations)].sum(axis=1), phase.seconds)
+    counts = phase.result.completed[:, request_columns(phase.result.operations)].sum(axis=1)
+    return _rates(run, phase, counts, phase.seconds)
 
 
 def completed(operation: str) -> Callable[[RunView, PhaseView], Floats]:
     """What succeeded of one operation in each second."""
 
-    def read(_run: RunView, phase: PhaseView) -> Floats:
+    def read(run: RunView, phase: PhaseView) -> Floats:
         places = [place for place, name in enumerate(phase.result.operations) if name == operation]
-        return _counts(phase.result.completed[:, places].sum(axis=1), phase.seconds)
+        return _rates(run, phase, phase.result.completed[:, places].sum(axis=1), phase.seconds)
 
     return read
 
@@ -99,10 +100,18 @@ def offered(_run: RunView, phase: PhaseView) -> Floats:
     return _counts(due, whole_seconds(phase.result.load_ns or phase.result.duration_ns))
 
 
-def failures(_run: RunView, phase: PhaseView) -> Floats:
+def failures(run: RunView, phase: PhaseView) -> Floats:
     """Failures of each second, the last, partial one too: it is at a phase's end that time-outs are counted."""
     known = phase.result.errors.sum(axis=(1, 2))
-    return _counts(known, max(phase.seconds, len(known)))
+    return _rates(run, phase, known, max(phase.seconds, len(known)))
+
+
+def _rates(run: RunView, phase: PhaseView, counts: Any, seconds: int) -> Floats:
+    """Under alternating load a row is a turn, which lasts a second plus the wait for its last answers."""
+    if not run.artifact.context.takes_turns:
+        return _counts(counts, seconds)
+    turns = len(counts)
+    return _counts(counts, turns) * turns * 1e9 / max(1, phase.result.duration_ns)
 
 
 def _counts(known: Any, seconds: int) -> Floats:

@@ -73,7 +73,7 @@ def column_of(metric: metrics.Metric, operation: str) -> Column:
         return Column("throughput", "pods/s")
     name, _, unit = metric.title.removesuffix(")").partition(" (")
     short = {"memory of all members, RSS max": ("memory", "RSS max"), "server CPU per request": ("server CPU", unit),
-             }  # fmt: skip
+             "failed requests": ("failed", "")}  # fmt: skip
     return Column(*short.get(name, (name.removeprefix("response time "), unit.replace(" / ", "/"))))
 
 
@@ -251,7 +251,7 @@ def _limit(view: ReportView, alike: list[tuple[TargetView, RunView, PhaseView]])
     entries: list[Mapping[str, Any]] = [each.entry for _, _, each in alike]
     shares = (
         ("Machine busy", [entry["machine"]["cpu_share"] for entry in entries]),
-        ("Of that kvbench", [entry["machine"]["client_cpu_share"] for entry in entries]),
+        ("kvbench itself", [entry["machine"]["client_cpu_share"] for entry in entries]),
         ("Other processes", [entry["machine"]["other_cpu_share"] for entry in entries]),
         ("Taken by the host", [entry["machine"]["steal_share"] for entry in entries]),
         ("Load thread waiting", [entry["client"]["blocked_share"] for entry in entries]),

@@ -52,10 +52,6 @@ class _Point:
         figure = self.figure(metric)
         return figure if figure and self.target.side.valid.runs and not figure.is_doubtful else None
 
-    @property
-    def label(self) -> str:
-        return " ".join(filter(None, (self.result.started[:10], short_commit(self.target.commit))))
-
 
 Series = dict[str, list[_Point]]
 
@@ -103,13 +99,13 @@ def _series(history: Sequence[Result], subject: Subject) -> Series:
 def _answer(series: Series, subject: Subject) -> str:
     metric, changes = subject.metric, []
     for name, points in series.items():
-        known = [(point, figure.median) for point in points if (figure := point.reliable(metric)) and figure.median]
+        known = [figure.median for point in points if (figure := point.reliable(metric)) and figure.median]
         if len(known) > 1:
-            (first, before), (last, after) = known[0], known[-1]
-            values = f"{metric.shown(before)} → {metric.shown(after)}{metric.unit(subject.operation)}"
-            change = numbers.change(after / before - 1)
-            changes.append(f"{name}: {metric.name} {values} ({change}) from {first.label} to {last.label}.")
-    return " ".join(changes) or f"No target has a reliable {metric.name} in two results."
+            values = f"{metric.shown(known[0])} → {metric.shown(known[-1])}{metric.unit(subject.operation)}"
+            changes.append(f"{name} {values} ({numbers.change(known[-1] / known[0] - 1)})")
+    if not changes:
+        return f"No target has a reliable {metric.name} in two results."
+    return f"From the first to the last valid {metric.name}: {'; '.join(changes)}."
 
 
 def _chart(history: Sequence[Result], series: Series, subject: Subject) -> charts.Figure:

@@ -32,7 +32,7 @@ def only_errors(run: Path) -> None:
         (lambda run: edit(run, None, **REFUSED), "NOSPACE", True),
         (lambda run: edit(run, exit_code=3), "exit code 3", True),
         (only_errors, "no request succeeded", True),
-        (cut("histograms.hlog"), "its files are damaged", True),
+        (cut("histograms.hlog"), "files are damaged", True),
         (cut("intervals.parquet"), "cannot read", False),
         (lambda run: (run / "manifest.json").unlink(), "no manifest.json", False),
     ],

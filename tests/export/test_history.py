@@ -39,6 +39,7 @@ def test_rows_are_in_order_of_time_and_name_both_commits(history: list[Result]) 
     ("target", "commit"),
     [
         ({"kind": "raft"}, "own"),
+        ({"kind": "raft", "source": "binary="}, ""),
         ({"kind": "raft", "local": False}, ""),
         ({"kind": "etcd", "version": "3.7.3-0123456789"}, "0123456789"),
         ({"kind": "etcd", "build": ["Git SHA: 507c0de"]}, "507c0de"),

@@ -13,7 +13,7 @@ def shortened(folder: Path, options: str = "") -> Path:
     """A folder with a kvbench whose gates make short pairs."""
     short = folder / "bin" / "kvbench"
     short.parent.mkdir()
-    options += " --seconds 2 --set load.clients=100 --set load.connections=4"
+    options += " --seconds 2 --set load.clients=40 --set load.connections=4"
     short.write_text(f'#!/bin/sh\n[ "$1" = gate ] && set -- "$@" {options}\nexec {workflows.BIN}/kvbench "$@"\n')
     short.chmod(0o755)
     return short.parent

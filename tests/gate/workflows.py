@@ -14,7 +14,7 @@ PAGE = Path(__file__).resolve().parents[2] / "docs" / "ci.md"
 GITHUB, GITLAB = (yaml.safe_load(text) for text in re.findall(r"^```yaml\n(.*?)^```", PAGE.read_text(), re.M | re.S))
 BIN = Path(sys.executable).parent
 STAND_INS = {"actions/checkout@v7", "actions/setup-python@v7", "actions/cache@v5", "actions/upload-artifact@v7"}
-RATE = 600
+RATE = 200
 SERVER = f"""#!/bin/sh
 exec {sys.executable} {Path(__file__).with_name("throttled_server.py")} "$2" SETTINGS
 """

@@ -1,11 +1,14 @@
 """Pages of what a CI leaves: a gate, two gates, a history."""
 
+from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from kvbench.cli import main
 from kvbench.compare.folders import read_folders
+from kvbench.report import series
 from kvbench.report.blocks import Picture
 from kvbench.report.charts import resources
 from kvbench.report.figure import CLIENT, Figure
@@ -44,6 +47,14 @@ def test_under_alternating_load_the_clients_cpu_is_that_of_its_own_turns(tmp_pat
     assert client.ys.tolist() == pytest.approx([cores] * 2)
 
 
+def test_turns_that_outlast_their_second_are_drawn_as_rates(tmp_path: Path) -> None:
+    folder = histories.write(tmp_path, 1, slower_from=9)[0] / "r01-main"
+    histories.edit(folder, takes_turns_with="change")
+    (run,) = open_results([folder]).targets[0].runs
+    result = replace(run.phases[0].result, completed=np.array([[900], [600]]), duration_ns=3 * 10**9)
+    assert series.successes(run, replace(run.phases[0], result=result)).tolist() == [600, 400]
+
+
 def test_many_results_are_a_line_per_target(tmp_path: Path) -> None:
     folders = histories.write(tmp_path, 6, slower_from=5)
     histories.edit(folders[2] / "r01-change", None, **histories.REFUSED)
@@ -55,4 +66,4 @@ def test_many_results_are_a_line_per_target(tmp_path: Path) -> None:
     assert panel.x.labels[-1] == "2026-01-06\n061aaaaaaa"
     assert [(trace.name, int((trace.ys > 0).sum())) for trace in panel.traces] == [("main", 6), ("change", 5)]
     assert "3/gate/r01-change does not count" in page.notes[0] and "(cores: 2 and 64): 4/gate" in page.notes[1]
-    assert "(0.0 %) from 2026-01-01 010aaaaaaa to 2026-01-06 060aaaaaaa" in page.answer
+    assert "main 2,940 → 2,940 requests/s (0.0 %); change 2,940 → 970 requests/s" in page.answer
