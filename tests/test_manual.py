@@ -82,9 +82,7 @@ def write_benchmark(path: Path) -> None:
     path.parent.mkdir()
     operations = [{"opcode": "createNodes"}, {"opcode": "createPods", "collectMetrics": True}]
     workloads = [{"name": "5000Nodes_10000Pods"}, {"name": "500Nodes"}]
-    path.write_text(
-        json.dumps([{"name": "SchedulingBasic", "workloadTemplate": operations, "workloads": workloads}])
-    )
+    path.write_text(json.dumps([{"name": "SchedulingBasic", "workloadTemplate": operations, "workloads": workloads}]))
 
 
 @pytest.mark.parametrize("arguments", commands(), ids=" ".join)

@@ -80,9 +80,7 @@ def test_a_whole_cluster(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Non
         ({"peers": PEERS.replace("127.0.0.1:1003", "8.8.8.8:1"), "member": 1, "listen": "127.0.0.1:1001"}, "8.8.8.8"),
     ],
 )
-def test_what_is_refused(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, options: dict[str, Any], said: str
-) -> None:
+def test_what_is_refused(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, options: dict[str, Any], said: str) -> None:
     with pytest.raises(ConfigError, match=said):
         serve(monkeypatch, tmp_path, **options)
 

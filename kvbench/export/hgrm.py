@@ -1,6 +1,5 @@
 """HdrHistogram's percentile files (.hgrm), which its plotter and many others draw."""
 
-
 import numpy as np
 
 from kvbench.artifact.reader import read

@@ -1,6 +1,5 @@
 """Pods that are created one after the other: where each goes, its text, and what it requests."""
 
-
 from kvbench.config.pods import PodsWorkload
 from kvbench.kubernetes.creating import Job
 from kvbench.kubernetes.manifests import PodText, pod_object

@@ -191,14 +191,18 @@ class KubernetesEngine(PodsEngine):
         limit = limits.limit_of(used, after_use, share, is_paced)
         made = store_requests(self.target) - requests
         end_ns = collection_end(waited_from_ns, self._tally.last_ns)
-        self._figures = self._conclude(pods) | self._summary(pods, found, share, made) | {
-            "broken": self.broken,
-            "limit": limit.name,
-            "limit_reason": limit.reason,
-            "decisions_by_plugin": {name: value for name, value in found.items() if name.endswith("_us")},
-            "cores": {name: round(value, 3) for name, value in limits.shares(used, after_use).items()},
-            "scheduling_throughput": scheduling_throughput(pods.bound_ns, start_ns, end_ns),
-        }
+        self._figures = (
+            self._conclude(pods)
+            | self._summary(pods, found, share, made)
+            | {
+                "broken": self.broken,
+                "limit": limit.name,
+                "limit_reason": limit.reason,
+                "decisions_by_plugin": {name: value for name, value in found.items() if name.endswith("_us")},
+                "cores": {name: round(value, 3) for name, value in limits.shares(used, after_use).items()},
+                "scheduling_throughput": scheduling_throughput(pods.bound_ns, start_ns, end_ns),
+            }
+        )
 
     def _is_prompt(self, phase: Phase) -> bool:
         """Whether the last pod had its node soon after it was due."""

@@ -79,9 +79,7 @@ def _divided(plan: Plan, workers: int) -> Plan:
     return replace(plan, threads=threads)
 
 
-def distributed_engine(
-    pool: "WorkerPool", plan: Plan, spec: TargetSpec, addresses: list[str]
-) -> "DistributedEngine":
+def distributed_engine(pool: "WorkerPool", plan: Plan, spec: TargetSpec, addresses: list[str]) -> "DistributedEngine":
     """An engine that is not open yet."""
     from kvbench.load.engine import FastEngine
     from kvbench.workers.engine import DistributedEngine

@@ -1,6 +1,5 @@
 """Nodes closed to further pods while decisions are made, and opened again. Pods that are there stay."""
 
-
 from kvbench.jit import kernel
 from kvbench.sched.state import Engine, Reason, State
 

@@ -1,6 +1,5 @@
 """Pods taken from the queue, one after the other."""
 
-
 from kvbench.jit import kernel
 from kvbench.jit.records import Numbers
 from kvbench.sched import kept, plain, vector

@@ -1,6 +1,5 @@
 """Filters of one node, and what they need to know of all nodes."""
 
-
 from kvbench.jit import kernel
 from kvbench.sched.state import Reason, RuleKind, State
 

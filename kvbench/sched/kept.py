@@ -5,7 +5,6 @@ the best of them is found through the best of each tile. That holds for pods wit
 same nodes fit: where a node is filled or freed, all places in the heap behind it move, and all is worked out anew.
 """
 
-
 import numpy as np
 
 from kvbench.jit import kernel

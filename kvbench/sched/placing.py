@@ -1,6 +1,5 @@
 """Pods put on nodes and taken off again, in all columns that follow from it."""
 
-
 import numpy as np
 
 from kvbench.jit import kernel

@@ -4,7 +4,6 @@ They differ in one thing: rescan adds up the pods of all nodes for every decisio
 domain, for rules about other pods, are counted for each pod that has such rules, by both.
 """
 
-
 from kvbench.jit import kernel
 from kvbench.sched.filters import prepare, rejection
 from kvbench.sched.placing import add, count_shares

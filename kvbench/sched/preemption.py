@@ -1,6 +1,5 @@
 """Room made for a pod that fits nowhere, by removing pods of lower priority from one node."""
 
-
 from kvbench.jit import kernel
 from kvbench.rt.rng import mix
 from kvbench.sched.filters import prepare, rejection

@@ -1,6 +1,5 @@
 """Scores of one node, in Kubernetes' own integer arithmetic: each is 0 to 100."""
 
-
 from kvbench.jit import kernel
 from kvbench.sched.state import CPU, MEMORY, State
 

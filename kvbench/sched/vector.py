@@ -5,7 +5,6 @@ could then make a score 1 too high, never too low: where a value lies less than 
 that number. So the node that comes out best is worked out exactly; if it keeps its score, it is the best of all.
 """
 
-
 import numpy as np
 
 from kvbench.jit import kernel

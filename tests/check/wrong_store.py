@@ -101,9 +101,7 @@ class WrongStore:
         yield from iter(queue.get, None)
 
     def status(self, request: Any, context: Any) -> Any:
-        return messages.StatusResponse(
-            header=self.header(), version="3.6.0", leader=1, raftAppliedIndex=self.applied
-        )
+        return messages.StatusResponse(header=self.header(), version="3.6.0", leader=1, raftAppliedIndex=self.applied)
 
     def hash_kv(self, request: Any, context: Any) -> Any:
         with self.lock:

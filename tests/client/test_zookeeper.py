@@ -546,5 +546,3 @@ def test_transactions_against_the_null_server() -> None:
     for _ in range(2):
         script.submit_txn(MEMBERS)
         assert brief(script.give(joined.serve(script.sent()))) == [(0, 0, 3, 0)]
-
-

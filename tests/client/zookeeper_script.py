@@ -145,9 +145,7 @@ class Script:
         return self.submit_all(records, payload, slot, 0)
 
     def submit_all(self, records: Any, payload: Any, slot: int, connection: int) -> int:
-        return int(
-            zookeeper.submit(self.client, self.net, connection, slot, records, len(records), payload, self.now)
-        )
+        return int(zookeeper.submit(self.client, self.net, connection, slot, records, len(records), payload, self.now))
 
     def give(self, received: bytes, connection: int = 0, piece: int = 1 << 20) -> list[Any]:
         """Have the client receive bytes in pieces; its outcomes. A negative code is kept in ``code``."""

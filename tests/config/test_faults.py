@@ -65,7 +65,7 @@ REFUSED = {
     'at_s = 5\nwhom = "majority"': "a majority killed would leave no way back",
     'at_s = 5\nfor_s = 25\nwhom = "all"\nwhat = "pause"': "all members paused would leave no way back",
     'at_s = 5\nfor_s = 5\nwhat = "hand-over"': "means nothing with hand-over",
-    'at_s = 5\nfolder = "empty"': "can be \"empty\" for one member",
+    'at_s = 5\nfolder = "empty"': 'can be "empty" for one member',
     "at_s = 5\nshare = 0.2": r'means nothing with "kill"; "slow" uses it',
     'at_s = 5\nfor_s = "3s"': "write the number alone, in s",
 }
@@ -88,9 +88,7 @@ def test_what_makes_no_sense_is_refused_with_its_line(tmp_path: Path, fault: str
         ('whom = "member 1"', 'what = "hand-over"', True),
     ],
 )  # fmt: skip
-def test_faults_that_would_undo_each_other_are_refused(
-    tmp_path: Path, first: str, second: str, possible: bool
-) -> None:
+def test_faults_that_would_undo_each_other_are_refused(tmp_path: Path, first: str, second: str, possible: bool) -> None:
     ending = "" if "hand-over" in second else "\nfor_s = 5"
     overlapping = (f"at_s = 5\nfor_s = 10\n{first}", f"at_s = 12\n{second}{ending}")
     apart = (f"at_s = 5\nfor_s = 7\n{first}", f"at_s = 12\n{second}{ending}")

@@ -101,7 +101,9 @@ def test_nodes_that_return_in_time_keep_their_pods(start: Start, tmp_path: Path)
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_drain_waits_for_disruption_budgets(start: Start, tmp_path: Path, kind: str) -> None:
     target = start(kind)
-    text = CLUSTER + """
+    text = (
+        CLUSTER
+        + """
 [[disruptionBudgets]]
 maxUnavailable = 3
 selector.matchLabels.app = "web"
@@ -111,6 +113,7 @@ what = "drain"
 at_s = 0.1
 nodes = ["node-4", "spare-1"]
 """
+    )
     _, figures = place(workload(tmp_path, text), target)
     (event,) = figures["events"]
     assert event["pods"] == event["replaced"] > 0 == event["held"]
@@ -122,7 +125,9 @@ nodes = ["node-4", "spare-1"]
 
 def test_what_no_disruption_budget_lets_go_stays(start: Start, tmp_path: Path) -> None:
     target = start("raft")
-    text = CLUSTER + """
+    text = (
+        CLUSTER
+        + """
 [[disruptionBudgets]]
 minAvailable = 120
 selector.matchLabels.app = "web"
@@ -132,6 +137,7 @@ what = "drain"
 at_s = 0.1
 nodes = ["node-4"]
 """
+    )
     _, figures = place(workload(tmp_path, text), target)
     (event,) = figures["events"]
     assert event["pods"] == 0 and event["held"] == running(target)["node-4"] > 0
@@ -141,12 +147,15 @@ nodes = ["node-4"]
 @pytest.mark.parametrize("kind", KINDS)
 def test_pods_go_to_nodes_that_join(start: Start, tmp_path: Path, kind: str) -> None:
     target = start(kind)
-    text = CLUSTER.replace('cpu = "100m"', 'cpu = "400m"') + """
+    text = (
+        CLUSTER.replace('cpu = "100m"', 'cpu = "400m"')
+        + """
 [[events]]
 what = "join"
 at_s = 0.1
 nodes = ["spare"]
 """
+    )
     _, figures = place(workload(tmp_path, text), target)
     (event,) = figures["events"]
     # 10 pods on each of the first 10 nodes; the others wait.
@@ -157,12 +166,15 @@ nodes = ["spare"]
 @pytest.mark.parametrize("kind", KINDS)
 def test_another_scheduler_takes_over(start: Start, tmp_path: Path, kind: str) -> None:
     target = start(kind)
-    text = CLUSTER + """
+    text = (
+        CLUSTER
+        + """
 [[events]]
 what = "kill-scheduler"
 at_s = 0.4
 for_s = 0.3
 """
+    )
     # Large enough for a list of several pages.
     settings = "store.filled=false", "store.pods_s=80", "store.object_bytes=150000"
     _, figures = place(workload(tmp_path, text, *settings), target)

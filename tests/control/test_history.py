@@ -66,9 +66,7 @@ def test_the_control_planes_word_is_held_against_the_history() -> None:
         "b counts as bound to n2, which its history does not say", "2 pods count as bound, and only 1 were",
     ]  # fmt: skip
     many = [*RIGHT, Version("a", 8, deleted=True), Version("b", 9, deleted=True)]
-    assert judged(many, {}, {}, deletions=1)[0].what == (
-        "2 pods were deleted, and only 1 deletions were asked for"
-    )
+    assert judged(many, {}, {}, deletions=1)[0].what == ("2 pods were deleted, and only 1 deletions were asked for")
 
 
 def test_more_pods_than_it_takes_end_it() -> None:

@@ -1,6 +1,6 @@
 """Results of a chosen length without the load: what `kvbench report` is timed on.
 
-    python -m tests.report.sized FOLDER            # FOLDER/twelve: 12 runs of 60 s; FOLDER/long: one of 6 hours
+python -m tests.report.sized FOLDER            # FOLDER/twelve: 12 runs of 60 s; FOLDER/long: one of 6 hours
 """
 
 import sys

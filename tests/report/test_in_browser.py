@@ -83,7 +83,7 @@ def test_without_scripts_all_of_it_can_be_read(window: Browser, page: Path) -> N
 def test_on_paper_it_is_light_and_fits(window: Browser, page: Path) -> None:
     window.show(page, PAPER, "dark", medium="print")
     assert window.ask("document.documentElement.scrollWidth") <= PAPER
-    assert window.ask('getComputedStyle(document.body).backgroundColor') == "rgb(255, 255, 255)"
+    assert window.ask("getComputedStyle(document.body).backgroundColor") == "rgb(255, 255, 255)"
     assert window.ask('getComputedStyle(document.querySelector("nav")).display') == "none"
 
 

@@ -106,9 +106,7 @@ def test_how_much_shorter_decisions_explain(tmp_path: Path) -> None:
     assert why.pace(findings, groups[0]) == [["the pace was set by", "decisions", "the store"]]
 
 
-def test_engines_in_memory(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_engines_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(memory, "DECIDING_NS_MIN", 1)
     plan(tmp_path, f'targets = ["memory"]\n[main]\nfigure = "throughput"\n{ENGINES}')
     folder = tmp_path / "out"

@@ -34,8 +34,14 @@ from kvbench.targets.spec import TargetSpec, TargetSpecError, parse_bytes, parse
         ("""etcd?command='./my s' {port} -x "a,b" """, TargetSpec("etcd", command="""'./my s' {port} -x "a,b\"""")),
         (
             "kubernetes?store=etcd@3.6.16,members=3,version=1.37.2,binary=out/kube-scheduler,config=my.yaml",
-            TargetSpec("kubernetes", version="1.37.2", members=3, store="etcd@3.6.16", binary="out/kube-scheduler",
-                       config="my.yaml"),
+            TargetSpec(
+                "kubernetes",
+                version="1.37.2",
+                members=3,
+                store="etcd@3.6.16",
+                binary="out/kube-scheduler",
+                config="my.yaml",
+            ),
         ),
         (
             "zookeeper?commit=main,build=cd a && make,binary=a",

@@ -84,9 +84,7 @@ def test_compare(key: bytes, value: bytes, result: int, target: int, number: int
     w = Writing(key, value)
     operand = len(value) if target == etcd_requests.VALUE else number
     places = w.places
-    end = etcd_requests.write_compare(
-        w.target, 0, target, result, w.source, places[0], places[1], operand, places[2]
-    )
+    end = etcd_requests.write_compare(w.target, 0, target, result, w.source, places[0], places[1], operand, places[2])
     expected: Any = messages.Compare(key=key)
     expected.result, expected.target = result, target
     if target == etcd_requests.VALUE:

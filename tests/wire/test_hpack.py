@@ -111,9 +111,7 @@ RESPONSES = [
         ),
     ],
 )  # fmt: skip
-def test_the_rfcs_sequences(
-    blocks: list[str], expected: list[list[naive.Field]], table_size: int, left: int
-) -> None:
+def test_the_rfcs_sequences(blocks: list[str], expected: list[list[naive.Field]], table_size: int, left: int) -> None:
     decoder = Decoder(table_size)
     for block, fields in zip(blocks, expected, strict=True):
         assert decoder.decode(bytes.fromhex(block)) == fields

@@ -345,9 +345,7 @@ def test_a_process_that_ends_with_its_parent() -> None:
         "print(child.pid, child.stdout.readline().decode(), flush=True)\n"
         "sys.stdin.read()\n"
     )
-    parent = subprocess.Popen(
-        [sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-    )
+    parent = subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     with parent:
         assert parent.stdout
         pid = int(parent.stdout.readline().split()[0])

@@ -493,5 +493,3 @@ def test_ctrl_c_ends_a_phase_without_a_word_from_the_workers(parent: "subprocess
     out, err = parent.communicate(timeout=60)
     assert (out, err, parent.returncode) == ("interrupted\n", "", 0)
     assert not any(worker.is_running() and worker.status() != "zombie" for worker in workers)
-
-
