@@ -141,7 +141,8 @@ def _late(each: Met) -> str:
     shares = each.known("goodput_share")
     if any(each.known("failed")) or not shares or np.median(shares) >= BACK_SHARE:
         return ""
-    return f" but only {100 * np.median(shares):.0f} % were answered in time"
+    median = float(np.median(shares))
+    return f" but {f'only {100 * median:.0f} %' if median else 'none'} were answered in time"
 
 
 def _outcome(each: Met) -> str:

@@ -4,14 +4,16 @@ import os
 import threading
 import time
 from contextlib import closing, suppress
+from dataclasses import asdict
 from typing import Any
 
 from kvbench.admin.connect import connect
 from kvbench.admin.contract import AdminError
 from kvbench.admin.credentials import Credentials
-from kvbench.faults.actions.flood import Flood
+from kvbench.artifact.schema import error_name
+from kvbench.faults.actions.flood import Flood, FloodStatus
 from kvbench.load.engine import FastEngine
-from kvbench.load.interface import EngineError, Progress
+from kvbench.load.interface import EngineError
 from kvbench.targets.intercept import control
 
 POLL_S = 0.1
@@ -21,17 +23,16 @@ class Flooder:
     """Its public methods are called through the control socket."""
 
     def __init__(self) -> None:
-        self._progress = Progress()
-        self._ended_because = ""
+        self._status = FloodStatus()
 
     def start(self, of: str, count: int, number: int, kind: str, addresses: list[str], login: dict[str, Any]) -> None:
         """Start sending. Only the end of the process stops it early."""
         arguments = Flood(of, count), number, kind, addresses, Credentials(**login)
         threading.Thread(target=self._send, args=arguments, daemon=True).start()
 
-    def status(self) -> tuple[int, int, str]:
-        """Requests answered, requests failed, and why the flood ended early, if it has."""
-        return self._progress.completed, self._progress.errors, self._ended_because
+    def status(self) -> dict[str, Any]:
+        """The fields of a FloodStatus."""
+        return asdict(self._status)
 
     def _send(self, flood: Flood, number: int, kind: str, addresses: list[str], credentials: Credentials) -> None:
         plan = flood.plan(number, kind)
@@ -42,15 +43,18 @@ class Flooder:
             engine.open()
             for phase in plan.phases:
                 engine.start_phase(phase)
+                self._status.is_sending = phase.measured
                 while engine.running():
                     time.sleep(POLL_S)
-                    progress, _ = engine.poll()
+                    progress, part = engine.poll()
                     if phase.measured:
-                        self._progress = progress
+                        self._status.answered, self._status.failed = progress.completed, progress.errors
+                    if part is not None and part.errors.any():
+                        self._status.error = error_name(int(part.errors.sum(axis=(0, 1)).argmax()))
                 engine.finish_phase()
-            self._ended_because = "it reached its limit"
+            self._status.ended_because = "it reached its limit"
         except (AdminError, EngineError) as error:
-            self._ended_because = str(error)
+            self._status.ended_because = str(error)
 
 
 def main() -> None:

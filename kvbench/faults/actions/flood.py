@@ -21,6 +21,7 @@ REQUESTS, CONNECTIONS, WATCHES, RANGES = "requests", "connections", "watches", "
 DEFAULT_COUNTS = {REQUESTS: 2_000, CONNECTIONS: 2_000, WATCHES: 5_000, RANGES: 16}
 COUNTS_MAX = {REQUESTS: 50_000, CONNECTIONS: 10_000, WATCHES: 50_000, RANGES: 256}
 DURATION_S_MAX = 600
+RAMP_UP_S_MAX = 30.0
 REQUESTS_MAX = 5_000_000
 RANGE_KEYS = 2_000
 PREFIX = ".flood"
@@ -29,6 +30,24 @@ MEMORY_RESERVE = 0.05
 """The flood stops when less than this share of the machine's memory is available."""
 SPARE_DESCRIPTORS = 256
 POLL_S = 0.2
+
+
+@dataclass
+class FloodStatus:
+    """How the flood itself fares."""
+
+    is_sending: bool = False
+    """False while it still connects, sets its watches or writes its keys."""
+    answered: int = 0
+    failed: int = 0
+    error: str = ""
+    """The name of a recent error."""
+    ended_because: str = ""
+
+    def __str__(self) -> str:
+        counts = f"got {self.answered:,} answers and {self.failed:,} errors" + f" ({self.error})" * bool(self.error)
+        ending = f", and ended early: {self.ended_because}" * bool(self.ended_because)
+        return f"the flood {counts if self.is_sending else 'never reached its full size'}{ending}"
 
 
 @dataclass(frozen=True)
@@ -70,7 +89,10 @@ class Flood(Action):
         flood = Phase("flood", count=REQUESTS_MAX, duration_s=DURATION_S_MAX)
         keys = Keys(count=1_000, size_bytes=64, prefix=f"{PREFIX}/{number}/")
         connections = min(self.size, 64)
-        puts = Plan((Operation(Kind.PUT, 1.0),), (flood,), keys, clients=self.size, connections=connections)
+        puts = Plan(
+            (Operation(Kind.PUT, 1.0),), (flood,), keys, clients=self.size, connections=connections,
+            timeout_s=RAMP_UP_S_MAX,
+        )  # fmt: skip
         if self.of == REQUESTS:
             return puts
         if self.of == CONNECTIONS:
@@ -101,7 +123,7 @@ class Flood(Action):
 
     def _send(self, injection: Injection) -> str:
         """Flood while the fault holds. Returns what that did to the store's memory, and how the flood fared."""
-        cluster, launched = injection.cluster, time.monotonic()
+        cluster, for_s = injection.cluster, injection.undo_at - time.monotonic()
         addresses = [cluster.members[member].address for member in injection.members]
         before = peak = _largest_rss(cluster)
         with closing(Helper("flood", "kvbench.faults.flooder")) as flooder:
@@ -109,22 +131,22 @@ class Flood(Action):
                 "start", of=self.of, count=self.size, number=injection.number, kind=cluster.spec.kind,
                 addresses=addresses, login=asdict(cluster.spec.credentials),
             )  # fmt: skip
-            injection.undo_at += time.monotonic() - launched
+            injection.undo_at = time.monotonic() + RAMP_UP_S_MAX + for_s
             injection.begin()
-            answered, failed, ended_because = 0, 0, ""
-            holds = True
-            while holds and not ended_because:
+            status, holds = FloodStatus(), True
+            while holds and not status.ended_because:
                 holds = injection.hold(POLL_S)
-                answered, failed, ended_because = flooder.call("status")
+                status = FloodStatus(**flooder.call("status"))
+                if status.is_sending:  # ``for_s`` counts from the end of the ramp-up.
+                    injection.undo_at = min(injection.undo_at, time.monotonic() + for_s)
                 peak = max(peak, _largest_rss(cluster))
                 memory = machine.memory()
                 if memory.available_bytes < MEMORY_RESERVE * memory.total_bytes:
-                    ended_because = "the machine was running out of memory"
-        injection.details |= {"answered": answered, "failed": failed, "rss_bytes": before, "rss_bytes_peak": peak}
-        return (
-            f"its largest member went from {before >> 20:,} to {peak >> 20:,} MiB, and the flood got {answered:,}"
-            f" answers and {failed:,} errors" + (f" before it ended early: {ended_because}" if ended_because else "")
-        )
+                    status.ended_because = "the machine was running out of memory"
+        injection.details |= {
+            "answered": status.answered, "failed": status.failed, "rss_bytes": before, "rss_bytes_peak": peak,
+        }  # fmt: skip
+        return f"its largest member went from {before >> 20:,} to {peak >> 20:,} MiB, and {status}"
 
 
 def _largest_rss(cluster: LocalCluster) -> int:
