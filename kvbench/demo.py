@@ -9,6 +9,7 @@ from pathlib import Path
 from kvbench.cli import main as kvbench
 from kvbench.jit.ahead import LOAD_ENGINE, STORE, Compiler
 from kvbench.store_kinds import EXTERNAL_STORES
+from kvbench.streams import protect_streams
 from kvbench.targets.found import FoundServer
 
 SETTINGS = (
@@ -32,6 +33,7 @@ def main() -> int:
 
     Servers are installed while kernels are compiled; the run waits for these.
     """
+    protect_streams()
     with ExitStack() as compiling:
         for group in (LOAD_ENGINE, STORE):
             if group.is_missing:

@@ -22,7 +22,8 @@ ELECTION_PATIENCE_S = 3.0
 ACCEPT_S = 0.1
 """Time for a server to count new connections, and to close those beyond its limit."""
 CONNECTIONS_TRIED_MAX = 100
-"""More would overflow the listen queue for so long that ZooKeeper closes the first ones as idle."""
+CONNECTING_S_MAX = 5.0
+"""ZooKeeper closes connections without a session after 10 s, which would look like its limit."""
 NO_QUORUM = "start a majority of the members, and check that they reach each other"
 
 
@@ -166,12 +167,15 @@ class _ZooKeeperProbe(Probe):
 
     def require_connections(self, address: str, count: int) -> None:
         closed = select.poll()
+        deadline = time.monotonic() + CONNECTING_S_MAX
         # Other failures to connect are for the load engine to report.
         with suppress(OSError), ExitStack() as connections:
             for batch in (min(count, CONNECTIONS_TRIED_MAX), 1):
                 for _ in range(batch):
                     connection = socket.create_connection(split_address(address), TIMEOUT_S)
                     closed.register(connections.enter_context(connection), select.POLLRDHUP)
+                    if time.monotonic() > deadline:
+                        return
                 if closed.poll(ACCEPT_S * 1000):
                     raise TargetError(
                         f"ZooKeeper at {address} does not accept {count:,} connections from this machine: its limit"

@@ -67,7 +67,7 @@ class WorkerPool:
         """Call the same function on every worker. Raises EngineError if one fails."""
         results, failures = self.call(dict.fromkeys(self.workers, function), PREPARE_TIMEOUT_S)
         for worker, reason in failures.items():
-            raise EngineError(f"worker {worker}: {reason}: {remedy}")
+            raise EngineError(f"worker {worker} is not usable ({reason}): {remedy}")
         return results
 
     def clock_offsets(self, workers: Sequence[str], clock: int) -> tuple[dict[str, clocks.Offset], dict[str, str]]:

@@ -47,6 +47,7 @@ from kvbench.store.server.server_records import Figure, Server, new_server
 from kvbench.store.server.settings import MemberSettings, from_json
 from kvbench.store.server.signals import Signals
 from kvbench.store.server.tls_setup import install_contexts
+from kvbench.streams import protect_streams
 from kvbench.tls.files import CredentialsError
 
 
@@ -389,6 +390,7 @@ def report_end(member: Member) -> int:
 
 def main(arguments: list[str] | None = None) -> int:
     """Start from the settings on the command line. Returns the exit code."""
+    protect_streams()
     settings = from_json((sys.argv[1:] if arguments is None else arguments)[0])
     try:
         return serve(settings)
