@@ -17,6 +17,7 @@ from kvbench.live.state import Button, Node, Service
 from kvbench.load.engine import FastEngine
 from kvbench.load.plan import Keys, Operation, Phase, Plan, Rules
 from kvbench.load.unanswered import count_unanswered
+from kvbench.ops.errors import ErrorCode
 from kvbench.ops.kinds import Kind
 from kvbench.ops.results import RESPONSE
 from kvbench.stats import histograms, percentiles
@@ -123,6 +124,8 @@ class Application:
             buckets, counts = histograms.of(np.concatenate(seconds), RESPONSE, None)
             self._p99_ms = percentiles.value_at(buckets, counts, 990_000) / 1e6 if len(buckets) else self._p99_ms
         rows = np.concatenate([engine.seen() for engine in engines])
+        # What an old pool had not sent when it was stopped is the new pool's to send.
+        rows = rows[rows["code"] != ErrorCode.NOT_SENT]
         self.answered += int(rows["count"][rows["code"] == 0].sum())
         self.failed += int(rows["count"][rows["code"] != 0].sum())
         overdue = sum(count_unanswered(engine, deadline_s, deadline_s + WINDOW_S) for engine in engines)

@@ -62,5 +62,5 @@ class Health:
             self.reason = f"{percent:g} % answered within {1000 * self.deadline_s:,.0f} ms"
         self.observed_s += elapsed_s
         self.unhealthy_s += 0.0 if self.is_healthy else elapsed_s
-        if not self.chart or now_s >= self.chart[-1][0] + CHART_STEP_S:
+        if start_s and (not self.chart or now_s >= self.chart[-1][0] + CHART_STEP_S):
             self.chart.append((round(now_s, 2), round(self.rate), self.is_healthy))

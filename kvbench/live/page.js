@@ -55,7 +55,7 @@ function showNode(element, node) {
 
 function showChart(element, rates, state) {
   const highest = 1.15 * Math.max(1, ...rates.map(([, rate]) => rate));
-  const unit = 10 ** Math.floor(Math.log10(highest));
+  const unit = 10 ** Math.floor(Math.log10(highest)) / 2;
   const top = Math.ceil(highest / unit) * unit;
   const x = (seconds) => seconds - state.now_s + CHART_S;
   const box = (from, to, y, height) => `M${x(from)},${y}H${x(to)}v${height}H${x(from)}z`;

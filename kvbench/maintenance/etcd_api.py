@@ -27,7 +27,7 @@ class EtcdApiOperator(Operator):
                 for chunk in client.snapshot(BULK_TIMEOUT_S):
                     self.raise_if_cancelled()
                     file.write(chunk)
-        return snapshot_status(self.cluster.server, path).revision
+        return snapshot_status(self.cluster.server, path, self._is_cancelled).revision
 
     def run_restore_tool(self, path: Path, flags: list[str], bumps: int) -> None:
         """Run ``snapshot restore`` for one member."""

@@ -142,8 +142,10 @@ class Operator(ABC):
 
     def run_tool(self, command: Sequence[str], purpose: str) -> list[str]:
         """Run one of the store's offline tools. Returns its output."""
-        self.raise_if_cancelled()
-        return run_command(command, purpose, "see its output below", self.cluster.folder, timeout_s=BULK_TIMEOUT_S)
+        return run_command(
+            command, purpose, "see its output below", self.cluster.folder, timeout_s=BULK_TIMEOUT_S,
+            is_cancelled=self._is_cancelled,
+        )  # fmt: skip
 
 
 class Resizable(ABC):

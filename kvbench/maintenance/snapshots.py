@@ -2,6 +2,7 @@
 
 import json
 import struct
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
@@ -45,12 +46,15 @@ def snapshot_tool(server: FoundServer) -> tuple[str, ...]:
     return str(path), "snapshot"
 
 
-def snapshot_status(server: FoundServer, path: Path) -> SnapshotStatus:
+def snapshot_status(
+    server: FoundServer, path: Path, is_cancelled: Callable[[], bool] = lambda: False
+) -> SnapshotStatus:
     """Have the server's tool verify a snapshot. Raises TargetError."""
     as_json = "--json" if store_kind(server.kind).built_in else "--write-out=json"
     lines = run_command(
         [*snapshot_tool(server), "status", str(path), as_json], f"reading the snapshot {path}",
         "the file is damaged or incomplete: save it again", path.parent, timeout_s=BULK_TIMEOUT_S,
+        is_cancelled=is_cancelled,
     )  # fmt: skip
     status = json.loads(next(line for line in reversed(lines) if '"totalSize"' in line))
     return SnapshotStatus(status["revision"], status.get("version", ""))

@@ -15,7 +15,7 @@ CONTROL = "control"
 """Places pods; the others send a workload's requests."""
 
 
-def compile_kernels(name: str, targets: Sequence[TargetSpec], display: Display) -> None:
+def compile_kernels(name: str, targets: Sequence[TargetSpec], display: Display, backs_up: bool = False) -> None:
     """Have the machine code of load engine and built-in store ready, so that no measurement waits for the compiler.
 
     The grpcio engine's processes see to theirs.
@@ -30,7 +30,7 @@ def compile_kernels(name: str, targets: Sequence[TargetSpec], display: Display) 
     if MEMORY in kinds:
         groups.append(SCHEDULERS)
     if any(target.store_kind.built_in and target.is_local for target in targets):
-        groups.append(ahead.STORE)
+        groups += [ahead.STORE, ahead.SNAPSHOT_READER] if backs_up else [ahead.STORE]
     seconds = ahead.compile_ahead(groups, display.say)
     if seconds > ahead.SAY_AFTER_S:
         display.say(f"machine code was ready after {seconds:.0f} s")

@@ -1,5 +1,6 @@
 """External commands: run with progress, ended when kvbench is interrupted, and explained when they fail."""
 
+import math
 import os
 import re
 import shlex
@@ -7,8 +8,9 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from kvbench.targets.cache import Progress, silent
@@ -55,13 +57,15 @@ def run_command(
     folder: Path,
     progress: Progress = silent,
     environment: Mapping[str, str] | None = None,
-    timeout_s: float = threading.TIMEOUT_MAX,
+    timeout_s: float = math.inf,
+    is_cancelled: Callable[[], bool] = lambda: False,
 ) -> list[str]:
     """Run ``command`` in ``folder`` and return its output (both streams) as lines.
 
     ``what`` names the step in an error; every line is passed on to ``progress``. The command has a process group of
     its own, which is killed when this function is left by an exception (Ctrl-C, for one) and when kvbench is killed.
-    Raises TargetError with the last lines of the output when the command cannot start, fails or times out.
+    Raises TargetError with the last lines of the output when the command cannot start, fails, times out or is
+    cancelled.
     """
     overseer = guard()
     overseer.start()
@@ -82,16 +86,16 @@ def run_command(
     overseer.watch_process(process.pid)
     lines: list[str] = []
     tail: deque[str] = deque(maxlen=TAIL_LINES)
-    expired = threading.Event()
+    deadline, finished = time.monotonic() + timeout_s, threading.Event()
 
-    def expire() -> None:
-        expired.set()
-        _kill_group(process)
+    def supervise() -> None:
+        while not finished.wait(0.1):
+            if is_cancelled() or time.monotonic() > deadline:
+                _kill_group(process)
+                return
 
-    timer = threading.Timer(timeout_s, expire)
-    timer.daemon = True
     try:
-        timer.start()
+        threading.Thread(target=supervise, daemon=True).start()
         assert process.stdout is not None
         with process.stdout:
             for raw in process.stdout:
@@ -105,9 +109,9 @@ def run_command(
         _kill_group(process)
         raise
     finally:
-        timer.cancel()
+        finished.set()
         overseer.forget_process(process.pid)
-    if expired.is_set():
+    if code != 0 and time.monotonic() > deadline:
         raise TargetError(f"{what} timed out after {timeout_s:g} s", remedy, "\n".join(tail))
     if code != 0:
         raise TargetError(f"{what} failed: `{' '.join(command)}` ended with {_ended(code)}", remedy, "\n".join(tail))

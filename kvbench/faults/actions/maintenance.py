@@ -37,7 +37,8 @@ class Maintenance(Action):
         except OSError as error:
             raise TargetError(f"{self.name} failed: {error}", "is the disk of the results folder full?") from error
         except TargetError as error:
-            raise TargetError(f"{self.name} failed: {error.what}", error.remedy, error.log_tail) from error
+            if not injection.aborted:  # Otherwise kvbench itself has ended the tool that failed.
+                raise TargetError(f"{self.name} failed: {error.what}", error.remedy, error.log_tail) from error
         else:
             if not injection.hold(0):
                 injection.outcome += ", but only after the load had ended: make the phase longer"
