@@ -18,7 +18,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -e -o pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help demo test unit cover long bench gate soak kernels wheel lint docs clean servers browser test-groups test-compiled test-interpreted test-bounds
+.PHONY: help demo test unit cover long bench gate soak kernels wheel lint docs clean servers browser test-groups test-setup test-compiled test-interpreted test-bounds
 
 VENV := .venv
 BIN := $(VENV)/bin
@@ -93,7 +93,13 @@ test:
 	@: >$(TIMES); code=0; $(MAKE) --no-print-directory test-groups || code=$$?; \
 	echo "== where the time went"; cat $(TIMES); printf '%5d s  in all\n' $$SECONDS; exit $$code
 
-test-groups: lint servers browser test-interpreted test-bounds test-compiled
+test-groups: test-setup test-interpreted test-bounds test-compiled
+
+# Side by side, since each mostly waits for downloads or keeps one core busy.
+AGAIN := $(MAKE) --no-print-directory
+test-setup:
+	@$(AGAIN) browser & $(AGAIN) $(VENV)/.run-packages || code=$$?; wait $$!; exit $${code:-0}
+	@$(AGAIN) servers & $(AGAIN) lint || code=$$?; wait $$!; exit $${code:-0}
 
 docs: $(VENV)/.run-packages
 	@$(BIN)/python -m kvbench.manual

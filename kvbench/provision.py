@@ -8,7 +8,7 @@ from kvbench.targets.found import FoundServer, find_all
 from kvbench.targets.running import TargetError
 from kvbench.targets.servers import install
 
-WISHES = {"etcd": ("3.7.3", "3.5.1"), "zookeeper": ("3.9.5", "3.8.0"), "etcdctl": ("3.7.3",)}
+WISHES = {"etcd": ("3.7.3", "3.5.1"), "zookeeper": ("3.9.5", "3.8.0"), "etcdctl": ("3.7.3",), "etcdutl": ("3.7.3",)}
 """Versions to try, best first: the first of each needs Go or Maven, the second pip or apt."""
 QUICK_WISHES = {"etcd": ("3.4.23", "3.5.1", "3.7.3"), "zookeeper": ("3.9.5", "3.8.0")}
 """Those that are there soonest, best first: building etcd takes minutes, downloading it seconds. Debian's 3.4.23 comes
