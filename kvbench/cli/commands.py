@@ -4,15 +4,11 @@ from pathlib import Path
 
 import click
 
-from kvbench import __version__
+from kvbench.cli.overview import SectionedGroup, show_version
 from kvbench.cli.paths import UserPath
 from kvbench.cli.serve_security import security_options
 
 CONTEXT = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
-
-
-MANUAL = Path(__file__).resolve().parent.parent / "_docs"
-"""In a checkout a link to the folder beside the package, in a wheel the files themselves."""
 
 
 class SchedulerName(click.Choice):  # type: ignore[type-arg]  # Before click 8.2 it takes none.
@@ -23,16 +19,12 @@ class SchedulerName(click.Choice):  # type: ignore[type-arg]  # Before click 8.2
         return value if value.startswith("kubernetes?") else str(super().convert(value, param, ctx))
 
 
-@click.group(context_settings=CONTEXT, epilog=f"The manual's pages are in {MANUAL}")
-@click.version_option(__version__, prog_name="kvbench")
+@click.group(cls=SectionedGroup, context_settings=CONTEXT)
+@click.option(
+    "--version", is_flag=True, is_eager=True, expose_value=False, callback=show_version, help="Show the version."
+)
 def kvbench() -> None:
-    """Load etcd, ZooKeeper and a store of its own as hard as they can take it, watch what they pay, and say how sure
-    the result is.
-
-    \b
-    Exit codes: 0 fine, 2 bad configuration, 3 target failed, 4 invalid run, 70 a fault of kvbench's own,
-    130 interrupted; of gate also 1 regressed, 5 not clear.
-    """
+    """Benchmark etcd, ZooKeeper, a built-in Raft store and pod schedulers."""
 
 
 @kvbench.command(short_help="Run a workload against targets.")
