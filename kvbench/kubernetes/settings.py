@@ -27,7 +27,7 @@ def configuration_of(workload: PodsWorkload) -> dict[str, Any]:
     return {"percentageOfNodesToScore": options.percentage, "profiles": [profile]}
 
 
-def told(spec: TargetSpec, workload: PodsWorkload | None) -> TargetSpec:
+def configured(spec: TargetSpec, workload: PodsWorkload | None) -> TargetSpec:
     """The target with what the workload says, where that is for kube-scheduler."""
     if spec.kind != KUBERNETES or workload is None:
         return spec

@@ -17,21 +17,21 @@ def examine_victims(scheduler: Scheduler, pod: int, name: str, node: int, victim
     state, spec = scheduler.state, int(scheduler.state.pods.spec[pod])
     priority = state.specs.priority
     before = rejections(scheduler, spec)
-    said = [f"{scheduler.nodes[before.argmin()].name} had room"] if before.min() == Reason.FITS else []
+    problems = [f"{scheduler.nodes[before.argmin()].name} had room"] if before.min() == Reason.FITS else []
     for victim, number in victims.items():
         if priority[state.pods.spec[number]] >= priority[spec]:
-            said.append(f"{victim} gave way, whose priority is not lower")
+            problems.append(f"{victim} gave way, whose priority is not lower")
         if state.pods.node[number] != node:
-            said.append(f"{victim} gave way, which ran on another node")
+            problems.append(f"{victim} gave way, which ran on another node")
     where = {number: int(state.pods.node[number]) for number in victims.values()}
     for number in where:
         take_off(state, number)
     if reason := rejections(scheduler, spec)[node]:
-        said.append(rejection_text(scheduler, spec, node, Reason(int(reason))))
+        problems.append(rejection_text(scheduler, spec, node, Reason(int(reason))))
     else:
         for victim, number in victims.items():
             put_on(state, number, where[number])
             if rejections(scheduler, spec)[node] == Reason.FITS:
-                said.append(f"{victim} need not have given way")
+                problems.append(f"{victim} need not have given way")
             take_off(state, number)
-    return Wrong(name, scheduler.nodes[node].name, "; ".join(said), None, "", None) if said else None
+    return Wrong(name, scheduler.nodes[node].name, "; ".join(problems), None, "", None) if problems else None

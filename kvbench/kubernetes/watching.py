@@ -163,9 +163,9 @@ class BoundPods(threading.Thread):
 def verdict_of(pod: Content) -> str | None:
     """Why kube-scheduler could not place a pod; None: it has not said so."""
     conditions = pod.get("status", {}).get("conditions", ())
-    said: Content = next((each for each in conditions if each["type"] == "PodScheduled"), {})
-    is_tried = said.get("status") == "False" and said.get("reason") == "Unschedulable"
-    return str(said.get("message") or "unschedulable") if is_tried else None
+    condition: Content = next((each for each in conditions if each["type"] == "PodScheduled"), {})
+    is_tried = condition.get("status") == "False" and condition.get("reason") == "Unschedulable"
+    return str(condition.get("message") or "unschedulable") if is_tried else None
 
 
 def pending_pods(caller: Caller) -> dict[str, str]:

@@ -91,8 +91,8 @@ class LocalKubernetes:
         for attempt in range(1, START_ATTEMPTS + 1):
             log.unlink(missing_ok=True)
             port = free_ports(1)[0]
-            words = command(folder, port)
-            process = ServerProcess(words, log, self.spec.cpus, folder)
+            arguments = command(folder, port)
+            process = ServerProcess(arguments, log, self.spec.cpus, folder)
             address = f"{LOOPBACK}:{port}"
             member = Member(name, address, process.pid, folder, log, process.command, address)
             self._programs[name] = member, process

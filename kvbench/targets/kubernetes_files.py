@@ -60,8 +60,8 @@ def read_configuration(path: str) -> dict[str, Any]:
             raise TargetError(f"config={path} has more than 1 MiB", f"give a {KIND}")
         content = yaml.safe_load(file.read_text(encoding="utf-8-sig"))
     except (OSError, UnicodeDecodeError) as error:
-        said = getattr(error, "strerror", "") or "it is no text"
-        raise TargetError(f"config={path} cannot be read: {said}", "give the path of a file") from None
+        cause = getattr(error, "strerror", "") or "it is no text"
+        raise TargetError(f"config={path} cannot be read: {cause}", "give the path of a file") from None
     except yaml.YAMLError as error:
         raise TargetError(f"config={path} is no YAML: {' '.join(str(error).split())}", "mend the line named") from None
     if not isinstance(content, dict) or content.get("kind") != KIND:

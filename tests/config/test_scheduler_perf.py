@@ -120,13 +120,13 @@ def test_a_selector_of_namespaces_finds_those_that_have_its_labels(config: Path)
 
 
 def test_what_kvbenchs_schedulers_lack_is_named_and_kubernetes_gets_it(config: Path) -> None:
-    from kvbench.kubernetes.settings import told, why_not
+    from kvbench.kubernetes.settings import configured, why_not
 
     found = load_for_engines(f"{config}#Churning/one")
     assert f"{config}:29: a run through a store does not support churn" in found.store_refusal
     assert "--target kubernetes runs it" in why_not(parse_target("etcd"), found)
     assert why_not(parse_target("kubernetes"), found) == why_not(parse_target("memory"), found) == ""
-    assert told(parse_target("kubernetes"), found).scheduling == '{"featureGates": {}}'
+    assert configured(parse_target("kubernetes"), found).scheduling == '{"featureGates": {}}'
     template = config.parent / "spread.yaml"
     template.write_text(SPREAD + "  volumes:\n  - {name: v, persistentVolumeClaim: {claimName: c}}\n")
     assert "do not support persistent volumes" in load_for_engines(f"{config}#Spreading/5Nodes").refusal

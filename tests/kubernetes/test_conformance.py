@@ -10,7 +10,7 @@ from kvbench.config.pods import PodsWorkload
 from kvbench.kubernetes.conformance import Judgement, for_judging, judge, same_reason
 from kvbench.kubernetes.versions import CURRENT, rules_of
 from kvbench.sched.columns import Options
-from kvbench.sched.objects import HOSTNAME, Node, Pod
+from kvbench.sched.objects import HOSTNAME, ZONE, Node, Pod, Requirement, Spread
 from kvbench.targets import launch
 from kvbench.targets.found import find_all
 from kvbench.targets.kubernetes import LocalKubernetes
@@ -116,3 +116,21 @@ def test_an_older_scheduler_is_judged_by_its_own_scores(tmp_path: Path) -> None:
     assert launch.check_startable(parse_target(text)).paths == older[0].paths
     found = judged(unlike.workload(2, 400), tmp_path, text=text)
     assert found.differences and found.wrong == [] and found.reasons == [] and found.is_good
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_pinned_pods_empty_selectors_and_inclusion_policies(kubernetes: str, tmp_path: Path) -> None:
+    base = sampled(1, 80)
+    plain = Pod((("cpu", 100), ("memory", 1 << 28)), labels=(("app", "a"),))
+    own = (Requirement("app", "In", ("a",)),)
+    specs = (
+        plain,
+        replace(plain, node_name=base.nodes[7].name),
+        Pod((("cpu", 10**6),), node_name=base.nodes[8].name),
+        replace(plain, spreads=(Spread(ZONE, ()),)),
+        replace(plain, spreads=(Spread(HOSTNAME, own, honors_affinity=False, honors_taints=True),)),
+    )
+    found = judged(replace(base, specs=specs, spec_of=np.arange(80) % 5), tmp_path)
+    assert found.wrong == [] and found.reasons == [] and found.placed <= 64
+    assert found.differences == [] or rules_of(kubernetes).absolute_balance

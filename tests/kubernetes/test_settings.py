@@ -24,7 +24,7 @@ def workload(*more: str):
 
 def test_a_workload_says_how_to_schedule() -> None:
     pods = workload("scheduler.preemption=false", "scheduler.scoring=most-allocated")
-    spec = settings.told(parse_target("kubernetes"), pods)
+    spec = settings.configured(parse_target("kubernetes"), pods)
     found = files.configuration(spec, Path("/k"))
     assert found["percentageOfNodesToScore"] == 100
     profile = found["profiles"][0]
@@ -36,7 +36,7 @@ def test_a_workload_says_how_to_schedule() -> None:
 def test_a_configuration_of_ones_own_counts_instead(tmp_path: Path) -> None:
     path = tmp_path / "mine.yaml"
     path.write_text("\ufeffkind: KubeSchedulerConfiguration\r\nparallelism: 4\r\nclientConnection: {qps: 50}\r\n")
-    spec = settings.told(parse_target(f"kubernetes?config={path}"), workload())
+    spec = settings.configured(parse_target(f"kubernetes?config={path}"), workload())
     found = files.configuration(spec, Path("/k"))
     assert found["parallelism"] == 4 and "percentageOfNodesToScore" not in found
     assert found["clientConnection"]["qps"] == 50 and found["leaderElection"] == {"leaderElect": False}
@@ -71,7 +71,7 @@ def test_what_only_kvbenchs_own_schedulers_do_is_refused() -> None:
     assert "scheduler.kills, store.reports" in settings.why_not(spec, workload("scheduler.kills=1", "store.reports=3"))
     assert "pods-30k-nodes-1k" in settings.why_not(spec, None)
     assert settings.why_not(parse_target("etcd"), None) == ""
-    assert json.loads(settings.told(spec, workload()).scheduling)["profiles"]
+    assert json.loads(settings.configured(spec, workload()).scheduling)["profiles"]
 
 
 def test_choices_are_judged_by_the_users_configuration() -> None:

@@ -109,9 +109,9 @@ class Operations:
 
     def was_bound(self, key: str) -> None:
         """A pod got a node."""
-        self._pending.pop(key, None)
         if (steady := self._steady) is not None and key in steady.labels:
             self._cleaners.submit(self._retire, steady, key)
+        self._pending.pop(key, None)  # Last, as it may end the operation.
 
     def was_deleted(self, key: str) -> None:
         """A pod that had a node is gone."""
