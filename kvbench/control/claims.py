@@ -12,7 +12,7 @@ from kvbench.ops.results import PhaseResult
 DELETIONS = (DELETE, EVICT, DRAIN)
 
 
-class Deeds:
+class Ledger:
     """Counts over all phases."""
 
     def __init__(self) -> None:

@@ -44,7 +44,7 @@ class Follower:
         self.lost = ""
         """Why part of the history is missing."""
         self.ready = threading.Event()
-        self.told_ns = 0
+        self.event_ns = 0
         self._addresses = addresses
         self._credentials = credentials
         self._lock = threading.Lock()
@@ -97,7 +97,7 @@ class Follower:
                 node = None if is_deleted else node_in(pair.value)
                 self.history.take(Version(pair.key.decode(errors="replace"), pair.mod_revision, node, is_deleted))
             self.revision = events[-1].kv.mod_revision
-            self.told_ns = time.monotonic_ns()
+            self.event_ns = time.monotonic_ns()
 
     def judge(self, claims: Claims) -> Followed:
         """Wait until the watch has told everything, and say what came of it."""
@@ -142,7 +142,7 @@ class Follower:
                 if self.lost or self.history.is_full or self.history.agrees(final):
                     return final
             now_ns = time.monotonic_ns()
-            if now_ns - max(begun_ns, self.told_ns) > PATIENCE_S * 1e9:
+            if now_ns - max(begun_ns, self.event_ns) > PATIENCE_S * 1e9:
                 return final
             if now_ns - begun_ns > SETTLE_S * 1e9:
                 self.lost = f"the pods' watch was still behind {SETTLE_S:g} s after the load: place fewer pods a second"

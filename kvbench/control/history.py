@@ -190,7 +190,7 @@ class History:
         self.vanished = len(lost)
         own = (wrong_with(key, life.notes) for key, life in self.lives.items())
         found: Iterable[Problem] = (
-            *lost, *self._problems, *filter(None, own), *self._untold(final), *self._otherwise(claims)
+            *lost, *self._problems, *filter(None, own), *self._unwatched(final), *self._otherwise(claims)
         )  # fmt: skip
         return list(found)[:PROBLEMS_MAX]
 
@@ -211,7 +211,7 @@ class History:
         for key, notes in self._first_deleted:
             yield Problem(f"{key} vanished: it was deleted, and nobody asked for that", notes)
 
-    def _untold(self, final: Mapping[str, int]) -> Iterator[Problem]:
+    def _unwatched(self, final: Mapping[str, int]) -> Iterator[Problem]:
         """Versions that the store has and its watch did not tell of."""
         for key, revision in final.items():
             life = self.lives.get(key)

@@ -6,7 +6,7 @@ from typing import Any
 from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.config.pods import PodsWorkload
 from kvbench.control.checking import CHECKED_MAX
-from kvbench.control.claims import Deeds
+from kvbench.control.claims import Ledger
 from kvbench.control.following import Following, judge_versions
 from kvbench.control.history import Followed
 from kvbench.control.reading import FAILURES, judge
@@ -14,7 +14,7 @@ from kvbench.control.shares import Share
 from kvbench.ops.results import PhaseResult
 
 
-class Judging:
+class PlacementCheck:
     """Of one run. ``kind`` is the target's kind; ``follows`` says whether the history is asked for."""
 
     def __init__(
@@ -30,7 +30,7 @@ class Judging:
         self._addresses = list(addresses)
         self._credentials = credentials
         self._follows = follows
-        self._deeds = Deeds()
+        self._ledger = Ledger()
         self._following: Following | None = None
         self.broken: list[str] = []
         """What is wrong with where pods run."""
@@ -53,7 +53,7 @@ class Judging:
 
     def note(self, result: PhaseResult, shares: Sequence[Share]) -> None:
         """Remember what the control plane says that it did in a phase."""
-        self._deeds.add(result, shares)
+        self._ledger.add(result, shares)
 
     def figures(self, share: Share, listing: Mapping[str, int] | None) -> dict[str, Any]:
         """The verdicts on a phase that went to its end. ``listing`` is from ``compare_listing``."""
@@ -82,7 +82,7 @@ class Judging:
         """ "history", if it was asked for."""
         if not self._follows:
             return {}
-        claims = self._deeds.claims(share)
+        claims = self._ledger.claims(share)
         if self._following is not None:
             found = self._following.judge(claims)
         else:

@@ -26,7 +26,7 @@ KEPT = (
     "seed", "schedulers", "connected", "unfit_head", "unfit", "pending", "living_head", "living_tail", "replaced",
     "synced", "changes_nodes", "listing_ns", "deleted_up_to_ns",
 )  # fmt: skip
-"""Of a PHASE: what outlasts it."""
+"""Fields of PhaseState that carry over to the next phase."""
 
 
 class Share(LoopThread):
@@ -128,7 +128,7 @@ def reserve(workload: PodsWorkload) -> int:
 
 
 def set_phase(share: Share, workload: PodsWorkload, plan: Plan, phase: Phase, purpose: str, start_ns: int) -> None:
-    """Fill the PHASE record. Connections, watch and cache stay as they are."""
+    """Fill the phase record. Connections, watch and cache stay as they are."""
     plane, store = share.plane, workload.store
     kept = {name: int(plane.phase[name][0]) for name in KEPT}
     plane.phase[:] = 0

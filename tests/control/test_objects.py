@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 
 from kvbench.config.pods import load_pods
 from kvbench.control.plane import cache, objects
-from kvbench.control.tables import hash_text, new_common, new_plane
+from kvbench.control.tables import hash_text
+from tests.control.placing import idle_plane
 
 POD = load_pods("pods-30k-nodes-1k", ("pods.pod.count=1", "nodes.node.count=3", "store.object_bytes=700"))
 KEY = b"/registry/pods/default/pod-17"
@@ -16,7 +17,7 @@ KEY = b"/registry/pods/default/pod-17"
 
 @given(created=st.integers(0, 10**18), node=st.sampled_from(POD.nodes))
 def test_an_object_is_json_before_and_after_its_binding(created: int, node: object) -> None:
-    plane = new_plane(POD, POD.nodes, new_common())
+    plane = idle_plane(POD)
     buffer, room = cache.take_buffer(plane), int(plane.phase[0]["key_room"])
     at = buffer * int(plane.phase[0]["buffer_bytes"])
     plane.arena[at : at + len(KEY)] = np.frombuffer(KEY, np.uint8)

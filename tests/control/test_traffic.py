@@ -1,9 +1,13 @@
 """A cluster's traffic on real stores: filling, heartbeats, an API server that restarts, and the answer it gives."""
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from kvbench.config.pods_run import plan_of
+from kvbench.control.engine import ControlEngine
+from kvbench.ops.errors import ErrorCode
 from kvbench.run.scheduling import service_levels
 from kvbench.targets.found import find_all
 from tests.control.placing import Start, found_in, place, workload
@@ -41,13 +45,26 @@ def test_an_api_server_lists_and_watches_every_resource_of_a_prefilled_store(
 
 
 def test_a_phase_ends_by_count_although_leases_are_always_in_flight(start: Start, tmp_path: Path) -> None:
-    settings = "nodes.0.count=5000", "store.lease_s=0.005", "store.node_bytes=256"
+    settings = "nodes.0.count=5000", "store.lease_s=0.005", "store.node_status_s=1", "store.node_bytes=256"
     result, figures = place(workload(tmp_path, CLUSTER, *settings), start("raft"))
     assert result.end_reason == "count" and figures["running"] == 40
-    assert result.completed[:, result.operations.index("lease")].sum() > 0
+    assert all(result.completed[:, result.operations.index(name)].any() for name in ("lease", "node_status"))
 
 
 def test_the_answer_is_no_while_pods_have_no_node(start: Start, tmp_path: Path) -> None:
     _, figures = place(workload(tmp_path, CLUSTER, "nodes.0.count=1"), start("raft"))
     answer = service_levels(figures["service_levels"])
     assert answer.startswith("no,") and "36 never started" in answer
+
+
+@pytest.mark.long
+def test_a_phase_ends_although_the_store_stays_down(start: Start, tmp_path: Path) -> None:
+    target = start("raft")
+    pods = workload(tmp_path, CLUSTER, "store.duration_s=1", "store.pods_s=20", "store.timeout_s=3")
+    plan = plan_of(pods)
+    with closing(ControlEngine(pods, plan, "raft", [target.members[0].address])) as engine:
+        engine.open()
+        target.stop()
+        engine.start_phase(plan.phases[-1])
+        result = engine.finish_phase()
+    assert result.end_reason == "duration" and result.errors[:, :, ErrorCode.NOT_CONNECTED].any()

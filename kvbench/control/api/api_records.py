@@ -10,7 +10,7 @@ from kvbench.client.dispatch import ETCD, ZOOKEEPER
 from kvbench.client.etcd_records import EtcdClient
 from kvbench.client.zookeeper_records import ZooKeeperClient
 from kvbench.jit import bundle
-from kvbench.jit.records import Buffer, Int64, Numbers, Table, dtype_of, new_table
+from kvbench.jit.records import Buffer, Int64, Numbers, Table, new_table
 from kvbench.net.net_records import Net
 from kvbench.net.table import new_net
 from kvbench.ops.request_records import Operation, Outcome
@@ -63,8 +63,6 @@ class Reader(TypedDict):
     listed: Int64  # the reads before this one belong to the list
 
 
-READER = dtype_of(Reader)
-
 FROM_NOW = -1
 """As the revision to resume from: whatever the store has reached."""
 TEXT_MAX = 512
@@ -82,9 +80,6 @@ class Found(TypedDict):
     revision: Int64  # what a write has to expect: etcd's mod revision, ZooKeeper's version + 1
     deleted: Int64
     where: Int64  # Where
-
-
-FOUND = dtype_of(Found)
 
 
 class Where(IntEnum):

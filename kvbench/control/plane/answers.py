@@ -62,7 +62,7 @@ def handle(plane: Plane, slot: int, code: int, revision: int, now: int) -> None:
         if code == 0:
             plane.kubelets[entry]["lease_revision"] = revision
     elif kind == NODE:
-        kubelets.on_said(plane, entry, code, revision)
+        kubelets.on_status_written(plane, entry, code, revision)
         phase["created"] += phase["nodes"]
         plane.free_wide[phase["wide"]] = buffer
         phase["wide"] += 1

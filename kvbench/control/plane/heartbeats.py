@@ -26,7 +26,7 @@ def send_due(plane: Plane, pulse: Pulse, kind: int, now: int) -> int:
         return NEVER_NS
     while True:
         due = due_ns(int(phase["start_ns"]), int(pulse["next"]), int(pulse["every_ns"]), count)
-        if due > now or phase["heartbeats"] >= HEARTBEATS_MAX:
+        if due > now or (kind == LEASE and phase["heartbeats"] >= HEARTBEATS_MAX):
             return max(due, now + BATCH_NS)
         node = int(pulse["next"]) % count
         busy = plane.kubelets[node]["renewing"] if kind == LEASE else plane.kubelets[node]["writing"]

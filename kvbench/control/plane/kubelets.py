@@ -9,17 +9,17 @@ import numpy as np
 from kvbench.control.plane import cache, nodes, objects, replacements, requests
 from kvbench.control.plane.nodes import NODES
 from kvbench.control.plane.plane_records import (
+    DIRTY,
     DRAINED,
     EMPTIED,
     EVENT,
+    FLUSHING,
     HERE,
     LEASE,
     NODE,
     NONE,
     REFUSE,
     REPORT,
-    SAYING,
-    UNSAID,
     WAITING_FOR_NODE,
     WANTED,
     Plane,
@@ -248,39 +248,39 @@ def write_status(plane: Plane, node: int, due: int) -> int:
     copy(arena, key_at + _NODES_BYTES, plane.texts, int(kubelet["name_at"]), name_bytes)
     begin = key_at + int(phase["key_room"])
     copy(arena, begin, plane.texts, int(kubelet["object_at"]), int(kubelet["object_bytes"]))
-    nodes.say_state(plane, node, begin)
+    nodes.write_taint(plane, node, begin)
     size = pad(plane, begin, begin + int(kubelet["object_bytes"]), int(phase["node_bytes"]), due)
     revision = int(kubelet["status_revision"])
     return requests.prepare(plane, NODE, node, buffer, _NODES_BYTES + name_bytes, size, revision, due)
 
 
 @kernel
-def say_changes(plane: Plane, now: int) -> None:
+def write_changes(plane: Plane, now: int) -> None:
     """Write the objects of nodes that have come, or are cordoned or unreachable, as far as there is room."""
     phase = plane.phase[0]
-    for _ in range(len(plane.kubelets) if phase["unsaid"] > 0 else 0):
-        node = int(phase["unsaid_at"])
+    for _ in range(len(plane.kubelets) if phase["dirty"] > 0 else 0):
+        node = int(phase["dirty_at"])
         kubelet = plane.kubelets[node]
-        if kubelet["unsaid"] == UNSAID and kubelet["writing"] == 0:
+        if kubelet["dirty"] == DIRTY and kubelet["writing"] == 0:
             if not requests.has_room(plane, phase) or write_status(plane, node, now) < 0:
                 return
-            kubelet["unsaid"] = SAYING
-            phase["unsaid"] -= 1
-        phase["unsaid_at"] = (node + 1) % len(plane.kubelets)
+            kubelet["dirty"] = FLUSHING
+            phase["dirty"] -= 1
+        phase["dirty_at"] = (node + 1) % len(plane.kubelets)
 
 
 @kernel
-def on_said(plane: Plane, node: int, code: int, revision: int) -> None:
+def on_status_written(plane: Plane, node: int, code: int, revision: int) -> None:
     """A node's object was written, or has to be written again: what follows from a change waits for that."""
     phase, kubelet = plane.phase[0], plane.kubelets[node]
     kubelet["writing"] = 0
     if code == 0:
         kubelet["status_revision"] = revision
-    if kubelet["unsaid"] != SAYING:
+    if kubelet["dirty"] != FLUSHING:
         return
     if code == 0:
-        kubelet["unsaid"] = 0
+        kubelet["dirty"] = 0
         phase["sweep"] = WANTED
     else:
-        kubelet["unsaid"] = UNSAID
-        phase["unsaid"] += 1
+        kubelet["dirty"] = DIRTY
+        phase["dirty"] += 1

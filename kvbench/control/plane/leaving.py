@@ -108,7 +108,7 @@ def consider(plane: Plane, entry: int, now: int) -> None:
         return
     kubelet, fate = plane.kubelets[int(known["node"])], int(known["fate"])
     where = int(kubelet["state"])
-    if kubelet["unsaid"] != 0:
+    if kubelet["dirty"] != 0:
         # Schedulers are to learn of it first.
         return
     if where == EMPTIED and (fate == NONE or fate == WAITING_FOR_NODE):

@@ -4,6 +4,7 @@ Whatever the thread's roles are, everything goes in batches: what the store has 
 then what creators, scheduler and kubelets make of it, then one system call for each connection that has to send.
 """
 
+from kvbench.client.outcomes import NOT_TAKEN
 from kvbench.control.api import calls
 from kvbench.control.api.api_records import LISTING, WATCHING
 from kvbench.control.api.calls import CLOSE, LOST, OPENED, RECEIVE, TAKE, TICK
@@ -58,7 +59,13 @@ def handle_outcomes(plane: Plane, count: int, now: int) -> None:
     for position in range(count):
         outcome = plane.api.outcomes[position]
         slot = int(outcome["slot"])
-        if slot >= 0 and plane.requests[slot]["state"] == SENT:
+        if slot < 0 or plane.requests[slot]["state"] != SENT:
+            continue
+        is_in_time = now - plane.requests[slot]["scheduled_ns"] < plane.phase[0]["timeout_ns"]
+        if outcome["code"] != 0 and outcome["count"] == NOT_TAKEN and is_in_time:
+            # Turned away for its token or by GOAWAY: etcd's own client resends these without reporting an error.
+            requests.wait(plane, slot)
+        else:
             answers.handle(plane, slot, int(outcome["code"]), int(outcome["revision"]), now)
 
 
@@ -132,10 +139,12 @@ def work(plane: Plane, now: int) -> int:
         creating.write_nodes(plane, now)
     if phase["kubelets"] == 1 and issues:
         due = min(due, nodes.take_steps(plane, now))
-        kubelets.say_changes(plane, now)
+        kubelets.write_changes(plane, now)
         due = min(due, leaving.look(plane, now))
         due = min(due, heartbeats.send_due(plane, phase["leases"], LEASE, now))
         due = min(due, heartbeats.send_due(plane, phase["statuses"], NODE, now))
+    # Pods that start after the time is up still displace the oldest.
+    if phase["kubelets"] == 1 and (issues or (phase["stopping"] < 2 and phase["lifetime_ns"] == 0)):
         due = min(due, creating.delete_due(plane, now))
     send(plane, now)
     wind_down(plane, now)
@@ -231,7 +240,7 @@ def observe_stop(plane: Plane, now: int) -> None:
 @kernel
 def has_settled(phase: PhaseState, now: int) -> bool:
     """Whether all nodes have changed that were to, and nothing is left to follow from that."""
-    if phase["step"] < phase["steps"] or phase["unsaid"] > 0:
+    if phase["step"] < phase["steps"] or phase["dirty"] > 0:
         return False
     if phase["unfit"] > 0 and now - phase["opened_ns"] < 2 * placing.RETRY_UNFIT_NS:
         # Pods that fitted nowhere may do so now.
@@ -297,7 +306,7 @@ def is_over(plane: Plane, now: int) -> bool:
 
 
 @kernel
-def say_goodbye(plane: Plane, now: int) -> None:
+def close_sessions(plane: Plane, now: int) -> None:
     """The run is over: end every session. A connection without one is closed at once."""
     net = plane.api.net
     for connection in range(len(net.connections)):
@@ -314,7 +323,7 @@ def run(plane: Plane) -> int:
     phase, net, scratch = plane.phase[0], plane.api.net, plane.scratch
     now = connections.begin(net, phase)
     if phase["closing"] == 1:
-        say_goodbye(plane, now)
+        close_sessions(plane, now)
     while True:
         observe_stop(plane, now)
         due = work(plane, now)

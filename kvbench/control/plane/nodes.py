@@ -3,7 +3,7 @@
 import numpy as np
 
 from kvbench.control.plane import objects
-from kvbench.control.plane.plane_records import DRAINED, EMPTIED, HERE, NOT_READY, SILENT, UNSAID, WANTED, Plane
+from kvbench.control.plane.plane_records import DIRTY, DRAINED, EMPTIED, HERE, NOT_READY, SILENT, WANTED, Plane
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
 from kvbench.load.load_records import NEVER_NS
@@ -45,7 +45,7 @@ def is_alive(plane: Plane, node: int) -> bool:
 
 
 @kernel
-def say_state(plane: Plane, node: int, begin: int) -> None:
+def write_taint(plane: Plane, node: int, begin: int) -> None:
     """Write into a node's object, as it is when the node is there, that it is not."""
     kubelet, arena = plane.kubelets[node], plane.arena
     if kubelet["state"] == HERE:
@@ -118,9 +118,9 @@ def take_steps(plane: Plane, now: int) -> int:
         kubelet["event"] = step["event"] + 1
         if incident["begun_ns"] == 0:
             incident["begun_ns"] = now
-        if after != SILENT and after != EMPTIED and kubelet["unsaid"] != UNSAID:
-            kubelet["unsaid"] = UNSAID
-            phase["unsaid"] += 1
+        if after != SILENT and after != EMPTIED and kubelet["dirty"] != DIRTY:
+            kubelet["dirty"] = DIRTY
+            phase["dirty"] += 1
         if after == EMPTIED:
             phase["sweep"] = WANTED
     return NEVER_NS

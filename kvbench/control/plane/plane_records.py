@@ -8,7 +8,7 @@ import numpy.typing as npt
 
 from kvbench.control.api.api_records import Api
 from kvbench.jit import bundle
-from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, dtype_of
+from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table
 from kvbench.load.load_records import CommonPhase
 from kvbench.load.recorder import Recorder
 from kvbench.sched.state import State
@@ -61,9 +61,6 @@ class Entry(TypedDict):
     seen: Int32  # the number of the last list that had it
     fate: Int32  # Fate
     restored: Int32  # 1: a restore brought it back, so its age says nothing about latency
-
-
-ENTRY = dtype_of(Entry)
 
 
 class Fate(IntEnum):
@@ -132,7 +129,6 @@ class Request(TypedDict):
     heartbeat: Int32  # 1: a periodic LEASE or NODE, which does not keep a phase from ending
 
 
-REQUEST = dtype_of(Request)
 WAITING, SENT = 1, 2
 
 
@@ -143,18 +139,12 @@ class Level(TypedDict):
     tail: Int64
 
 
-LEVEL = dtype_of(Level)
-
-
 class Spec(TypedDict):
     """One failed request."""
 
     text_at: Int64  # what all pods of this kind have in their objects, in ``texts``
     text_bytes: Int64
     level: Int64
-
-
-SPEC = dtype_of(Spec)
 
 
 class Group(TypedDict):
@@ -166,9 +156,6 @@ class Group(TypedDict):
     key_bytes: Int64
     numbered: Int64  # 1: a dash and a number follow
     wave: Int64
-
-
-GROUP = dtype_of(Group)
 
 
 class Kubelet(TypedDict):
@@ -184,13 +171,10 @@ class Kubelet(TypedDict):
     tainted: Int64  # 1: taints of its own stand behind those that it gets
     state: Int64  # NodeState
     event: Int64  # the event that changed it last, + 1; 0: none
-    unsaid: Int64  # UNSAID: its object has to be written anew, SAYING: it is being written
+    dirty: Int64  # DIRTY: its object has to be written anew, FLUSHING: it is being written
     renewing: Int64  # 1: its lease is being written
     writing: Int64  # 1: its object is being written, one write after the other
     closed: Int64  # 1: this thread's scheduler gives it no pods
-
-
-KUBELET = dtype_of(Kubelet)
 
 
 class NodeState(IntEnum):
@@ -212,7 +196,7 @@ class NodeState(IntEnum):
 
 
 HERE, ABSENT, SILENT, UNREACHABLE, EMPTIED, DRAINED, NOT_READY = (int(state) for state in NodeState)
-UNSAID, SAYING = 1, 2
+DIRTY, FLUSHING = 1, 2
 
 
 class Sweep(IntEnum):
@@ -238,9 +222,6 @@ class Step(TypedDict):
     event: Int64
 
 
-STEP = dtype_of(Step)
-
-
 class Incident(TypedDict):
     """What came of an event."""
 
@@ -253,9 +234,6 @@ class Incident(TypedDict):
     last_ns: Int64  # when the last replacement ran
 
 
-INCIDENT = dtype_of(Incident)
-
-
 class Replacement(TypedDict):
     """A pod made in place of another one, by the number in its name."""
 
@@ -265,11 +243,10 @@ class Replacement(TypedDict):
     open: Int64  # 1: it stands for a pod that ran before, and does not run yet
 
 
-REPLACEMENT = dtype_of(Replacement)
-WIDE = 64
+WIDE = 512
 """Node objects that can be written at once: they are larger than pods, and have buffers of their own."""
 HEARTBEATS_MAX = 2048
-"""Heartbeats in flight at most, so that pods always find free slots."""
+"""With this many heartbeats in flight leases wait, so that pods and node statuses always find free slots."""
 
 
 class Pulse(TypedDict):
@@ -356,8 +333,8 @@ class PhaseState(CommonPhase):
     pause_ns: Int64  # nothing is sent before this time: the store was not ready, or ``pace_ns``
     full: Int64  # 1: the store has no room left
     step: Int64  # the next change of a node
-    unsaid: Int64  # nodes whose objects have to be written
-    unsaid_at: Int64  # the node to be looked at next for that
+    dirty: Int64  # nodes whose objects have to be written
+    dirty_at: Int64  # the node to be looked at next for that
     sweep: Int64  # Sweep
     sweep_at: Int64  # the pod to be looked at next
     sweep_ns: Int64  # not before this time
@@ -368,8 +345,6 @@ class PhaseState(CommonPhase):
     missing: Int64  # pods that ran, are to be replaced and are not yet
     ringed: Int64  # pods in ``living`` that have been replaced
 
-
-PHASE = dtype_of(PhaseState)
 
 SHARED_CREATED, SHARED_BOUND, SHARED_ERRORS, SHARED_CONNECTED, SHARED_REVISION, SHARED_UNFIT = 1, 2, 3, 4, 5, 6
 """Positions in Plane.shared, after load_records.SHARED_STOP."""
