@@ -44,7 +44,8 @@ def node_of(stored_pod: bytes) -> str:
     """The node of a pod in Kubernetes' protobuf storage format; "" if it has none."""
     data = stored_pod.removeprefix(_MAGIC)
     for number in _NODE_NAME_FIELDS:
-        data = next((each.data for each in UnknownFieldSet(Empty.FromString(data)) if each.field_number == number), b"")
+        fields = UnknownFieldSet(Empty.FromString(data))
+        data = next((fields[at].data for at in range(len(fields)) if fields[at].field_number == number), b"")
     return data.decode()
 
 

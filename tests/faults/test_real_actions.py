@@ -81,7 +81,7 @@ def test_a_full_disk_and_a_flipped_bit_are_noticed_and_lose_nothing(kvbench: Sta
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_flood_is_answered_and_leaves_the_measured_keys_alone(kvbench: Start, tmp_path: Path, kind: str) -> None:
     floods = (
-        f'at_s = {1 + 8 * place}\nfor_s = 5\nwhat = "flood"\nof = "{of}"\ncount = 4'
+        f'at_s = {1 + 3 * place}\nfor_s = 2\nwhat = "flood"\nof = "{of}"\ncount = 4'
         for place, of in enumerate(("requests", "connections", "watches", "ranges"))
     )
     settings = ("--set", "check=true", "--set", "phases.measure.duration_s=40")

@@ -104,8 +104,9 @@ class Flood(Action):
             )  # fmt: skip
         setup = [(Kind.MAKE_PARENT, 1)] * store_kind(kind).hierarchical + [(Kind.INSERT, RANGE_KEYS)]
         phases = [Phase(step.name, count, measured=False, operations=(Operation(step, 1.0),)) for step, count in setup]
+        ranges = Operation(Kind.RANGE, 1.0, limit=RANGE_KEYS, keys=RANGE_KEYS)  # ``keys`` sizes the engine's buffers.
         return replace(
-            puts, operations=(Operation(Kind.RANGE, 1.0, limit=RANGE_KEYS),), phases=(*phases, flood),
+            puts, operations=(ranges,), phases=(*phases, flood),
             keys=replace(keys, count=RANGE_KEYS, fanout=RANGE_KEYS), values=Values((4096,)), preload=RANGE_KEYS,
         )  # fmt: skip
 
