@@ -20,6 +20,7 @@ from pathlib import Path
 from distributed import LocalCluster, Security, Worker
 
 from kvbench.load.interface import EngineError
+from kvbench.targets.guard import guard
 
 LOOPBACK = "127.0.0.1"
 START_TIMEOUT_S = 120.0
@@ -32,6 +33,9 @@ def local_cluster(count: int) -> Iterator[LocalCluster]:
     security = Security.temporary()
     with ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="kvbench-workers-"))
+        guard().start()
+        guard().watch_folder(Path(folder))
+        stack.callback(guard().forget_folder, Path(folder))
         cluster = LocalCluster(
             n_workers=0, host=LOOPBACK, security=security, silence_logs=logging.CRITICAL,
             dashboard_address=f"{LOOPBACK}:0", scheduler_kwargs={"dashboard": False, "local_directory": folder},

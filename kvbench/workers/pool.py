@@ -5,12 +5,12 @@ import logging
 import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Any, TypeVar
 
 import dask
-from distributed import Client
+from distributed import Client, Security, rpc
 from distributed.versions import VersionMismatchWarning
 
 from kvbench.load.interface import EngineError
@@ -112,18 +112,37 @@ def open_pool(workers: int | str) -> Iterator[WorkerPool]:
         _quiet_dask(stack)
         cluster = stack.enter_context(local_cluster(workers)) if isinstance(workers, int) else workers
         try:
-            client = stack.enter_context(Client(cluster, timeout=CALL_TIMEOUT_S, set_as_default=False))
+            if isinstance(workers, str):
+                asyncio.run(asyncio.wait_for(_greet(workers), CALL_TIMEOUT_S))
+            client = Client(cluster, timeout=CALL_TIMEOUT_S, set_as_default=False)
         except Exception as error:  # Dask has no common class for refused connections, protocols and certificates.
+            reason = str(error.__cause__ or error).rpartition(": ")[2] or f"no answer within {CALL_TIMEOUT_S:g} s"
             raise EngineError(
-                f"cannot connect to a Dask scheduler at {workers} ({error}): check the address, or start one with"
+                f"cannot connect to a Dask scheduler at {workers} ({reason}): check the address, or start one with"
                 " `dask scheduler`"
             ) from error
+        stack.callback(_disconnect, client)
         pool = WorkerPool(client)
         if not pool.workers:
             raise EngineError(f"the scheduler has no workers: run `dask worker {workers}` on each load machine")
         pool.check()
         pool.require(agent.prepare)
         yield pool
+
+
+async def _greet(address: str) -> None:
+    """Check that a scheduler answers. Dask's client would wait forever for a server of another protocol."""
+    tls = Security().get_connection_args("client")
+    async with rpc(address, timeout=CALL_TIMEOUT_S / 2, connection_args=tls) as peer:
+        role = (await peer.identity())["type"]
+    if role in ("Worker", "Nanny"):
+        raise ConnectionError("that is a worker's address")
+
+
+def _disconnect(client: Client) -> None:
+    """A scheduler that is gone by now must not cost the results."""
+    with suppress(OSError):
+        client.close(CALL_TIMEOUT_S)
 
 
 def _quiet_dask(stack: ExitStack) -> None:
