@@ -171,13 +171,12 @@ class LocalKubernetes:
     def _api_server_lacks(self, address: str) -> str:
         if not self.access.certificate.exists():
             return "it has written no certificate yet"
-        caller = Caller(replace(self.access, address=address), timeout_s=5.0)
         try:
-            status, _ = caller.call("GET", "/readyz")
+            # Loading the certificate fails, too, while the server is still writing it.
+            with contextlib.closing(Caller(replace(self.access, address=address), timeout_s=5.0)) as caller:
+                status, _ = caller.call("GET", "/readyz")
         except (OSError, HTTPException) as error:
             return f"{address}: {error}"
-        finally:
-            caller.close()
         return "" if status == 200 else "it says that it is not ready"
 
     def _scheduler_lacks(self, address: str) -> str:

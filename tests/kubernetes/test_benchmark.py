@@ -51,6 +51,12 @@ def test_all_operations_are_carried_out(target: LocalKubernetes, tmp_path: Path)
 
 
 @pytest.mark.long
+def test_a_half_written_certificate_means_not_ready(target: LocalKubernetes) -> None:
+    target.access.certificate.write_text("")
+    assert "certificate" in target._api_server_lacks(target.access.address)
+
+
+@pytest.mark.long
 def test_volumes_count_against_the_limit(
     target: LocalKubernetes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
