@@ -93,5 +93,5 @@ def test_pairs_of_equal_servers_tell_what_a_gate_is_worth(tmp_path: Path, capsys
     found = json.loads(capsys.readouterr().out)
     assert {gate["figure"] for gate in found["gates"]} >= {"throughput", "p50", "server-cpu"}
     assert all(gate["pairs"] == 1 and gate["target"] == "raft" for gate in found["gates"])
-    assert found["answer"].startswith("With --fail throughput:5%, on raft it calls ")
+    assert found["answer"].startswith("A gate with --fail throughput:5% raises a false alarm ")
     assert (tmp_path / "out" / "study.html").exists()
