@@ -106,8 +106,10 @@ class _Gate:
             check_valid(own)
         baseline, candidate = self._sides()
         self.findings = verdict.replay(self.request.thresholds, baseline, candidate, self.phase, in_looks=True)
-        shown = "; ".join(f"{each.threshold.metric.name} {verdict_text.measured(each)}" for each in self.findings)
-        self.display.say(f"pair {self.pairs}, {verdict_text.time_of(self.elapsed_s)}: {shown}")
+        # The findings are those of the last look; the progress line includes the pairs made since.
+        so_far = verdict.judge(self.request.thresholds, baseline, candidate, self.phase, self.pairs, in_looks=True)
+        shown = "; ".join(f"{each.threshold.metric.name} {verdict_text.measured(each)}" for each in so_far)
+        self.display.say(f"pair {self.pairs}, {verdict_text.time_of(self.elapsed_s)}; over the pairs so far: {shown}")
         if self.pairs == LOOKS[0] and verdict.overall(self.findings) == Verdict.INCONCLUSIVE:
             for line in verdict_text.outlook(self.findings, self.elapsed_s / self.pairs):
                 self.display.say(line)
