@@ -37,7 +37,7 @@ class Flooder:
     def _send(self, flood: Flood, number: int, kind: str, addresses: list[str], credentials: Credentials) -> None:
         plan = flood.plan(number, kind)
         try:
-            with closing(connect(kind, addresses, credentials)) as admin:
+            with closing(connect(kind, addresses, credentials, plan.timeout_s)) as admin:
                 admin.prepare_prefix(plan.keys.prefix)
             engine = FastEngine(plan, kind, addresses, credentials=credentials)
             engine.open()
