@@ -63,6 +63,22 @@ def announce_snapshot(member: MemberState, message: Message) -> None:
 
 
 @kernel
+def drop_superseded(member: MemberState, message: Message) -> None:
+    """Forget the queued APPENDs that start at or after this one's entries: ``raft`` has gone back to resend them.
+
+    Every heartbeat repeats a probe. If the disk takes longer than that to read its entries, the copies would fill the
+    queue and keep it full, and the peer would hardly catch up.
+    """
+    to, queued_max = int(message["to"]), int(member.state[0]["queued_max"])
+    link = member.links[to]
+    while link["count"] > 0 and message["last"] >= message["first"]:
+        newest = member.queued[to * queued_max + (int(link["head"]) + int(link["count"]) - 1) % queued_max]
+        if newest["first"] < message["first"]:
+            return
+        link["count"] -= 1
+
+
+@kernel
 def send_message(member: MemberState, place: int) -> None:
     """Send ``raft.outbox[place]``, or queue it, or lose it."""
     message = member.raft.outbox[place]
@@ -71,6 +87,7 @@ def send_message(member: MemberState, place: int) -> None:
     if link["connected"] == 0:
         lose(member, message)
     elif message["kind"] == APPEND:
+        drop_superseded(member, message)
         queued_max = int(member.state[0]["queued_max"])
         count = int(link["count"])
         if count == queued_max:

@@ -152,7 +152,11 @@ class Member:
     def recover(self) -> None:
         """Bring the member to where its folder says that it was. Raises FolderError."""
 
-        self.folder.recover(self.core.log, partial(recover, self.core))
+        replayed = self.folder.recover(self.core.log, partial(recover, self.core))
+        for cut in replayed.cuts:
+            say(f"removed a torn write from {self.folder.path(File.SEGMENT, cut.number)} at offset {cut.offset}")
+        if replayed.lost_bytes:
+            say(f"the log has lost {replayed.lost_bytes:,} synced bytes; no voting until the leader has repaired it")
 
     def start(self) -> None:
         """Start disk and loop."""
