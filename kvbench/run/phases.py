@@ -149,7 +149,10 @@ class _Watch:
         if self.loop.lost_workers:
             lost = ", ".join(f"{worker} ({reason})" for worker, reason in self.loop.lost_workers.items())
             what = f"{self.loop.label}: lost worker {lost} in phase {self.phase.name}; the rest of its share is missing"
-            remedy = "the results hold the seconds that it had delivered; see its log, restart it and run again"
+            remedy = (
+                "the results hold the seconds that it had delivered; see its log and the scheduler's. If it was only"
+                " cut off, it writes for some seconds more: `kvbench clean` removes those keys"
+            )
             self.end(RunFailure(ExitCode.INVALID_RUN, what, remedy, ends_all=True))
 
     def note(self) -> None:

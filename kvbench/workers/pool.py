@@ -44,6 +44,8 @@ class WorkerPool:
         self, calls: Mapping[str, Callable[[], T]], timeout_s: float = CALL_TIMEOUT_S
     ) -> tuple[dict[str, T], dict[str, str]]:
         """Call a function on each worker, all at once. Returns the results, and why the other workers have none."""
+        if self._client.status != "running":
+            return {}, dict.fromkeys(calls, "the connection to the scheduler is lost")
 
         async def call_all() -> list[Any]:
             return await asyncio.gather(*(self._call(worker, each, timeout_s) for worker, each in calls.items()))
@@ -147,8 +149,8 @@ def _disconnect(client: Client) -> None:
 
 def _quiet_dask(stack: ExitStack) -> None:
     """kvbench reports failures itself, and Dask's profiler would take CPU from the load."""
-    logger = logging.getLogger("distributed")
-    stack.callback(logger.setLevel, logger.level)
-    logger.setLevel(logging.CRITICAL)
+    for logger in map(logging.getLogger, ("distributed", "distributed.client")):
+        stack.callback(logger.setLevel, logger.level)
+        logger.setLevel(logging.CRITICAL)
     stack.enter_context(warnings.catch_warnings(action="ignore", category=VersionMismatchWarning))
     stack.enter_context(dask.config.set({"distributed.worker.profile.enabled": False}))
