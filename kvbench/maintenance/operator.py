@@ -64,7 +64,7 @@ class Operator(ABC):
         return journal.backup
 
     def restore(self, path: Path, bumps: int = 0) -> int:
-        """Replace every member's data by a backup. Returns a moment at which no member was running."""
+        """Start every member from a backup, without waiting for them. Returns a moment at which none was running."""
         places = range(len(self.cluster.members))
         self.cluster.end_members(places)
         for place in places:
@@ -73,7 +73,6 @@ class Operator(ABC):
         down_ns = time.monotonic_ns()
         for place in places:
             self.cluster.start_member(place)
-        self.wait_until_healthy()
         return down_ns
 
     def change_version(self, server: FoundServer, past_versions: Sequence[str]) -> None:

@@ -1,7 +1,9 @@
 """``--data``: start the cluster from a copy of the user's own snapshot."""
 
 from pathlib import Path
+from textwrap import shorten
 
+from kvbench.admin.contract import AdminError
 from kvbench.config.source import ConfigError
 from kvbench.faults.actions.upgrade import Upgrade, server_after
 from kvbench.maintenance.snapshots import is_etcd_snapshot, missing_tool, snapshot_status
@@ -48,7 +50,7 @@ def _why_not(path: Path, target: Target, changes_version: bool) -> str:
         # Only newer tools report the version of a snapshot.
         version = snapshot_status(next(iter(find_all("etcdutl")), server) if is_etcd else server, path).version
     except TargetError as error:
-        return f"{error.remedy} ({error.log_tail.splitlines()[-1] if error.log_tail else error.what})"
+        return f"{error.remedy} ({shorten((error.log_tail or error.what).splitlines()[-1], 120)})"
     if minor_version(version) > minor_version(server.version):
         return f"etcd {server.version} cannot read this snapshot of etcd {version}: set version= to that minor version"
     return ""
@@ -65,6 +67,25 @@ def load_snapshot(path: Path, cluster: RunningTarget, prefix: str, progress: Pro
     progress(f"restoring {path} ({path.stat().st_size / 1e6:,.1f} MB) into every member")
     operator.restore(path)
     with operator.client(*operator.addresses) as client:
+
+        def serves() -> bool:
+            # With authentication or an alarm, the cluster would never count as healthy.
+            try:
+                client.catch_up()
+                alarms = client.alarms()
+            except AdminError as error:
+                if "user name is empty" not in str(error.__cause__):
+                    return False
+                raise TargetError(
+                    f"{path} has authentication enabled",
+                    "restore it into a scratch etcd, run `etcdctl auth disable` there, and save a snapshot of that",
+                ) from error
+            if alarms:
+                raise TargetError(f"{path} has the alarm {alarms[0]}", "save a snapshot after `etcdctl alarm disarm`")
+            return True
+
+        operator.wait_until("the restored cluster to serve", serves)
+        operator.wait_until_healthy()
         if taken := client.count_keys(prefix):
             raise TargetError(
                 f'{path} already has {taken:,} keys under the workload\'s prefix "{prefix}"',
