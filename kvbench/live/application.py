@@ -27,6 +27,7 @@ from kvbench.targets.running import TargetError
 START_TIMEOUT_S = 600.0
 """The first start on a machine compiles the replicas' server."""
 ENDLESS = 1 << 40
+IN_FLIGHT_MAX = 1 << 16
 BUTTONS = [Button(SCALE_UP, "Scale up"), Button(DRAIN, "Drain a replica"), Button(FREEZE, "Freeze a replica")]
 
 
@@ -136,9 +137,11 @@ class Application:
         if self._pools and self._pools[-1].addresses == addresses:
             return
         phase = Phase("application", count=ENDLESS, arrival="constant", rates_ops_s=(self.plan.rate_ops_s,))
+        timeout_s = self.health.deadline_s + 2 * WINDOW_S
         plan = Plan(
             (Operation(Kind.GET, 1.0),), (phase,), Keys(count=1000, size_bytes=32), connections=len(addresses),
-            timeout_s=self.health.deadline_s + 2 * WINDOW_S, rules=Rules(deadline_s=self.health.deadline_s),
+            timeout_s=timeout_s, rules=Rules(deadline_s=self.health.deadline_s),
+            in_flight_max=min(round(self.plan.rate_ops_s * timeout_s), IN_FLIGHT_MAX),
         )  # fmt: skip
         engine = FastEngine(plan, "etcd", sorted(addresses))
         self._pools.append(Pool(addresses, engine))

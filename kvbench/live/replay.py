@@ -48,6 +48,7 @@ def save_replay(
         if each.start_s + 2 * TICK_S < lengths[each.fault.phase]
     ]
     if workload.application is not None:
+        values["live"] = True  # The application runs only there.
         values["application_events"] = [event._asdict() for event in events]
     path.write_text(tomli_w.dumps(values, multiline_strings=True), encoding="utf-8")
 

@@ -61,12 +61,15 @@ class EtcdOperator(EtcdApiOperator, Resizable):
         )
 
         def is_enabled() -> bool:
-            if all(self._versions(address).get("storage") == version for address in self.addresses):
-                return True
-            self._post("maintenance/downgrade", action="ENABLE", version=version)  # Refused once it is in progress.
-            return False
+            # A request that timed out may have been applied, and then a second one is refused.
+            has_begun = self._versions(self.leader()).get("etcdcluster") == version
+            return has_begun or bool(self._post("maintenance/downgrade", action="ENABLE", version=version))
 
-        self.wait_until(f"storage version {version} on every member", is_enabled)
+        self.wait_until("etcd to enable the downgrade", is_enabled)
+        self.wait_until(
+            f"storage version {version} on every member",
+            lambda: all(self._versions(address).get("storage") == version for address in self.addresses),
+        )
 
     def _wait_for_cluster_version(self, minor: tuple[int, int]) -> None:
         def is_reached() -> bool:

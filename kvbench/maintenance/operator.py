@@ -82,6 +82,7 @@ class Operator(ABC):
 
     def rolling_restart(self, flags: Sequence[str] = (), skip: int | None = None) -> None:
         """Restart one member at a time with the cluster's current program and configuration, plus ``flags``."""
+        self.wait_until_healthy()
         for place in self.leader_last():
             if place == skip:
                 continue

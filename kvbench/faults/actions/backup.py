@@ -48,7 +48,7 @@ class DeleteAll(Maintenance):
         deletions = list(operator.delete_all())
         injection.testbed.state(Journal).deletions += deletions
         count = injection.details["keys"] = sum(len(deletion.keys) for deletion in deletions)
-        return f"deleted {count:,} keys"
+        return f"{count:,} keys are gone"
 
 
 @dataclass(frozen=True)
