@@ -52,11 +52,12 @@ class StoreView:
                 self._moved_s = now_s
             overdue = view.in_flight if now_s > self._moved_s + health.deadline_s else 0
         health.update(now_s, counts, overdue, self._canary.loss)
-        p99_ms = view.p99_ns / 1e6 if view.p99_ns is not None and health.rate else None
+        unit, rate = ("pods/s", view.rate_ops_s) if view.pods else ("requests/s", health.rate)
+        p99_ms = view.p99_ns / 1e6 if view.p99_ns is not None and rate else None
         nodes = [self._node(place, member, offers) for place, member in enumerate(list(self._store.members))]
         buttons = [offer.button for offer in offers if offer.owner == CLUSTER]
         return Service(
-            "Store", "requests/s", health.rate, p99_ms, health.is_healthy, health.reason, nodes, buttons,
+            "Store", unit, rate, p99_ms, health.is_healthy, health.reason, nodes, buttons,
             list(health.chart),
         )  # fmt: skip
 
