@@ -62,7 +62,7 @@ def kvbench() -> None:
                    "  [default: drawn anew]")  # fmt: skip
 @click.option("--keep-data", is_flag=True, help="Keep the servers' data (on an existing cluster: the keys written).")
 @click.option("--yes", is_flag=True, help="Do not ask before loading an existing cluster.")
-@click.option("--data", type=click.Path(path_type=Path), default=None, metavar="SNAPSHOT",
+@click.option("--data", type=UserPath(), default=None, metavar="SNAPSHOT",
               help="Start each cluster from a copy of this etcd snapshot, to rehearse on your own data.")  # fmt: skip
 @click.option("--live/--no-live", default=None,
               help="Show the run on a page on loopback, with buttons that inject faults."
