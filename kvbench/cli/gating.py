@@ -172,6 +172,10 @@ def _check_operations(thresholds: tuple[Threshold, ...], workload: Workload, pla
     phase = [phase for phase in plan.phases if phase.measured][-1]
     names = (POD,) if workload.placing else operation_names(phase.operations or plan.operations, watched=False)
     for threshold in thresholds:
+        if plan.max_rate_ops_s and threshold.metric.name == "throughput":
+            raise ConfigError(
+                f"{place} {threshold.text}: load.max_rate_ops_s would hide a loss of throughput; gate p99 or server-cpu"
+            )
         if threshold.operation and threshold.operation not in names:
             raise ConfigError(f"{place} {threshold.text}: {workload.name} has no such operation: {', '.join(names)}")
 

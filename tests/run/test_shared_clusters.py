@@ -43,6 +43,12 @@ def test_unclear_stop_rules_are_refused(text: str) -> None:
         parse_stop_rule(text)
 
 
+def test_capped_throughput_is_not_gated(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+    sides = ["--baseline", "etcd", "--candidate", "etcd", "--out", str(tmp_path)]
+    assert main(["gate", "put", *sides, "--fail", "throughput:5%", "--set", "load.max_rate_ops_s=50"]) == 2
+    assert "would hide a loss of throughput" in capsys.readouterr().err
+
+
 def test_a_cap_lowers_schedules_and_raises_none() -> None:
     plan = load_workload("paced", ["phases.warm-up.rate_ops_s=50", "load.max_rate_ops_s=200"]).plan
     assert [phase.rates_ops_s for phase in plan.phases] == [(50,), (200,)]
