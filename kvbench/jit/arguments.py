@@ -44,12 +44,18 @@ def bundle(named: type[T]) -> type[T]:
 
 def pack_all(values: Iterable[object]) -> tuple[tuple[str, ...], bytes]:
     """The type names of ``values``, and their block."""
-    packed = [pack(value) for value in values]
-    return tuple([name for name, _ in packed]), b"".join([words for _, words in packed])
+    names, block = [], b""
+    for value in values:
+        name, words = pack(value)
+        names.append(name)
+        block += words
+    return tuple(names), block
 
 
 def pack(value: object) -> tuple[str, bytes]:
     """The type name and the words of one argument."""
+    if type(value) is int and value < 1 << 63:  # first, since most arguments are
+        return "int64", struct.pack("q", value)
     if isinstance(value, Bundle):
         return value._packed
     if isinstance(value, (bool, np.bool_)):

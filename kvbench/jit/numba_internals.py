@@ -1,10 +1,8 @@
 """Everything that kvbench uses of numba's inside. tests/jit/test_numba_internals.py has a test for each assumption.
 
-Nothing of numba's is changed: this module adds two types, and compiles with its own copies of numba's contexts.
+Nothing of numba's is changed: this module only adds two types, which no other code has values of.
 """
 
-import copy
-import gc
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -31,6 +29,7 @@ from kvbench.jit.settings import BOUNDSCHECK
 Types = tuple[Any, ...]
 """numba's types of a function's arguments."""
 WORD = ir.IntType(64)
+TYPING, TARGET = cpu_target.typing_context, cpu_target.target_context
 
 # Lowering one function
 
@@ -50,7 +49,8 @@ PASSES = (
     typed_passes.NativeLowering,
     typed_passes.NoPythonBackend,
 )
-"""numba's passes without those for closures, comprehensions, array expressions, unrolling and freeing variables."""
+"""numba's passes without those for closures, comprehensions, array expressions, unrolling and freeing variables.
+They would add 11 % to the time of compiling."""
 
 
 class Pipeline(CompilerBase):  # type: ignore[misc]
@@ -79,33 +79,12 @@ class Collector(CodeLibrary):  # type: ignore[misc]
     finalize = get_function = get_llvm_str = get_asm_str = None
 
 
-def resolve_once(function: Any, args: Any, kws: Any) -> Any:
-    """The signature of a call, remembered: for every ``a + b`` numba tries all definitions of ``+`` there are."""
-    if kws or any(isinstance(each, slice | tuple) for each in args):
-        return cpu_target.typing_context.resolve_function_type(function, args, kws)
-    key = function, *args
-    if _signatures.get(key) is None:
-        _signatures[key] = cpu_target.typing_context.resolve_function_type(function, args, kws)
-    return _signatures[key]
-
-
-_signatures: dict[tuple[Any, ...], Any] = {}
-TARGET = cpu_target.target_context.subtarget()
-TYPING = copy.copy(cpu_target.typing_context)
-TYPING.resolve_function_type = resolve_once
-
-
 @contextmanager
 def compiling() -> Iterator[None]:
-    """Hold numba's lock, and collect garbage less often: nearly all that the compiler allocates stays alive."""
+    """Hold numba's lock, with all that was registered so far known to it."""
     with global_compiler_lock:
-        thresholds = gc.get_threshold()
-        gc.set_threshold(200_000)
-        try:
-            TARGET.refresh()
-            yield
-        finally:
-            gc.set_threshold(*thresholds)
+        TARGET.refresh()
+        yield
 
 
 def lower(function: Callable[..., Any], kinds: Types, symbol: str) -> tuple[Any, Any]:

@@ -17,7 +17,8 @@ import numpy as np
 
 from kvbench.config.pods import PodsWorkload
 from kvbench.control.manifests import compact
-from kvbench.jit.ahead import Group, compile_for
+from kvbench.jit import compile_for
+from kvbench.jit.ahead import Group
 from kvbench.kubernetes import metrics
 from kvbench.kubernetes.choices import Wrong, enough_of, examine
 from kvbench.kubernetes.creating import Job

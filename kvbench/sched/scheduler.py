@@ -5,7 +5,8 @@ from pathlib import Path
 
 import numpy as np
 
-from kvbench.jit.ahead import Group, compile_for
+from kvbench.jit import compile_for
+from kvbench.jit.ahead import Group
 from kvbench.jit.records import Numbers
 from kvbench.sched.columns import Options, new_state, resource_names
 from kvbench.sched.deciding import schedule

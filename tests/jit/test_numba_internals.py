@@ -1,7 +1,6 @@
 """What ``jit.numba_internals`` assumes of numba, one test for each: with a new version, these say what broke."""
 
 import inspect
-import operator
 
 import numba
 import numpy as np
@@ -9,7 +8,6 @@ import pytest
 from numba import types
 from numba.core.codegen import CodeLibrary
 from numba.core.compiler import DefaultPassBuilder, Flags, compile_extra
-from numba.core.registry import cpu_target
 
 from kvbench import jit
 from kvbench.jit import arguments, compiler
@@ -100,9 +98,3 @@ def test_types_lead_back_to_their_dtypes():
     rows = np.zeros(2, np.dtype([("z", np.uint8), ("a", np.int64, 3), ("m", [("x", np.int32)])], align=True))
     for value in (rows, rows[0], rows["z"], np.zeros((2, 2), bool), 1, 1.5, True):
         assert internals.name_of(internals.type_of(value)) == arguments.pack(value)[0]
-
-
-def test_type_inference_asks_our_copy_of_the_context():
-    lowered(lambda a, b: a + b, types.int8, types.uint16)
-    assert (internals.TYPING.resolve_value_type(operator.add), types.int8, types.uint16) in internals._signatures
-    assert "resolve_function_type" not in vars(cpu_target.typing_context)
