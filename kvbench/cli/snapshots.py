@@ -81,7 +81,10 @@ def log_in(channel: grpc.Channel, credentials: Credentials) -> tuple[tuple[str, 
     if not credentials.user:
         return ()
     request = messages.AuthenticateRequest(name=credentials.user, password=credentials.password)
-    response = channel.unary_unary(methods.AUTHENTICATE.path)(request.SerializeToString(), timeout=LOGIN_TIMEOUT_S)
+    authenticate: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(
+        methods.AUTHENTICATE.path, None, None
+    )
+    response = authenticate(request.SerializeToString(), timeout=LOGIN_TIMEOUT_S)
     return (("token", messages.AuthenticateResponse.FromString(response).token),)
 
 

@@ -4,8 +4,10 @@ A value's bucket is its position in HdrHistogram's counts array, so counts can b
 as they are (hdrhistogram.org; "counts array index" with lowestDiscernibleValue 1).
 """
 
+import numpy as np
+import numpy.typing as npt
+
 from kvbench.jit import kernel
-from kvbench.jit.records import Numbers
 from kvbench.rt.bits import bit_length
 
 SIGNIFICANT_DIGITS = 3
@@ -39,7 +41,7 @@ def highest_of(bucket: int) -> int:
 
 
 @kernel
-def record(counts: Numbers, base: int, value: int) -> int:
+def record(counts: npt.NDArray[np.int32], base: int, value: int) -> int:
     """Count ``value`` in ``counts[base : base + BUCKETS]``. Returns 1 if it was clipped to HIGHEST_NS, else 0.
 
     A value below 0 counts as 0.
