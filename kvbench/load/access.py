@@ -16,7 +16,7 @@ from kvbench.wire import etcd_methods
 if TYPE_CHECKING:
     from kvbench.load.tokens import TokenKeeper
 
-HANDSHAKE_ALLOWANCE_S = 0.025
+HANDSHAKE_ALLOWANCE_S = 0.05
 """Added to the time for connecting, per TLS connection."""
 
 

@@ -237,7 +237,7 @@ def test_unusable_files_are_named(certificates: Certificates, tmp_path: Path) ->
         (replace(good, ca=str(garbage)), str(garbage), "no certificate"),
         (replace(good, cert=missing), missing, "No such file"),
         (replace(good, key=missing), missing, "No such file"),
-        (replace(good, cert=str(garbage)), str(garbage), "cannot be used"),
+        (replace(good, cert=str(garbage)), str(garbage), "holds no certificate"),
         (replace(good, key=certificates.server_key), certificates.server_key, "key values mismatch"),
         (replace(good, key=""), "certificate is given without its key", ""),
         (replace(good, cert=""), "key is given without its certificate", ""),
