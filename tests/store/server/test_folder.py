@@ -227,7 +227,7 @@ def test_another_members_folder_is_refused(root: Path, other: Identity) -> None:
 
 
 def test_a_folder_of_a_later_version_is_refused(root: Path) -> None:
-    change(root / "identity", 8, b"\x02")
+    change(root / "identity", 8, b"\x03")
     with pytest.raises(FolderDamaged, match=r"identity, offset 8: it was written by a later version of kvbench"):
         Folder(root, OF_THREE)
     change(root / "identity", 8, b"\x01\0\0\0\0")
