@@ -20,6 +20,7 @@ import numpy as np
 
 from kvbench import jit
 from kvbench.jit import ahead, cache
+from kvbench.own_process import module_command
 
 PROCESSES = len(os.sched_getaffinity(0))
 """One on each core. Each takes up to 1 GB."""
@@ -136,7 +137,7 @@ def compile_group(group: str) -> Compilation:
 
 def in_process(group: str, environment: dict[str, str]) -> Compilation:
     """``compile_group`` in a process of its own. Raises RuntimeError with what it said when it failed."""
-    command = [sys.executable, "-m", "kvbench.compiling", "--group", group]
+    command = [*module_command("kvbench.compiling"), "--group", group]
     ended = subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if ended.returncode:
         raise RuntimeError(f"compiling {group} failed: {ended.stderr.strip()[-2000:]}")

@@ -7,7 +7,6 @@ same number of bytes without looking at them: what remains between the two is wh
 
 import os
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -27,6 +26,7 @@ from kvbench.measure.threads import own_tid, schedstat
 from kvbench.net import table
 from kvbench.ops.kinds import Kind
 from kvbench.ops.results import RESPONSE, SERVICE, TIME_NAMES, WAIT, PhaseResult
+from kvbench.own_process import module_command
 from kvbench.stats import histograms, percentiles
 from kvbench.targets.guard import guard
 
@@ -92,7 +92,7 @@ def null_server(protocol: str, cpu: int | None, arguments: tuple[str, ...] = ())
 
     The watchdog sees to the latter, as it does for targets: a server that is still starting does not notice by itself.
     """
-    command = [sys.executable, "-m", "kvbench.calibrate.null.process", "--protocol", protocol, *arguments]
+    command = [*module_command("kvbench.calibrate.null.process"), "--protocol", protocol, *arguments]
     if cpu is not None:
         command += ["--cpu", str(cpu)]
     watchdog = guard()

@@ -9,13 +9,13 @@ import os
 import random
 import re
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from statistics import median
 
+from kvbench.own_process import module_command
 from kvbench.targets.launch import start
 from kvbench.targets.running import TargetError
 from kvbench.targets.servers import find_server, install_remedy
@@ -115,7 +115,7 @@ def run_tool(version: str, total: int, folder: Path) -> Side:
 
 def run_kvbench(version: str, settings: list[str], folder: Path) -> Side:
     """The workload ``put`` by kvbench, as a user would run it."""
-    command = [sys.executable, "-m", "kvbench", "run", "put", "--target", f"etcd?version={version}", "--json"]
+    command = [*module_command("kvbench"), "run", "put", "--target", f"etcd?version={version}", "--json"]
     for setting in settings:
         command += ["--set", setting]
     command += ["--out", str(folder)]

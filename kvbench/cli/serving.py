@@ -14,13 +14,14 @@ from pathlib import Path
 
 from kvbench.admin.addresses import join_address, split_address
 from kvbench.config.source import ConfigError
+from kvbench.own_process import module_command
 from kvbench.store.server.settings import SECRET_NAME, SNAPSHOTS_BY_SIZE, SNAPSHOTS_OFF, MemberSettings, TlsFiles
 from kvbench.targets.spec import ELECTION_HEARTBEATS_MIN, parse_bytes
 from kvbench.tls.files import CredentialsError, check_files
 
 STOP_PATIENCE_S = 10.0
 QUOTA_GIB_MAX = 12
-MEMBER_COMMAND = (sys.executable, "-m", "kvbench.store.server")
+MEMBER_COMMAND = module_command("kvbench.store.server")
 
 
 def parse_address(text: str) -> tuple[str, int]:

@@ -3,7 +3,6 @@
 import os
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -17,6 +16,7 @@ from kvbench.control.history import PODS_MAX, PROBLEMS_MAX, Claims, Followed, No
 from kvbench.control.reading import FAILURES, PODS, has_phase, objects
 from kvbench.load.grpcio.engine import worker_environment
 from kvbench.load.interface import EngineError
+from kvbench.own_process import module_command
 from kvbench.store_kinds import store_kind
 from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec
 
@@ -49,7 +49,7 @@ class Following:
         ours, theirs = socket.socketpair()
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "kvbench.control.follower", str(theirs.fileno()), str(os.getpid())],
+                [*module_command("kvbench.control.follower"), str(theirs.fileno()), str(os.getpid())],
                 pass_fds=(theirs.fileno(),), env=worker_environment(), stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True,
             )  # fmt: skip

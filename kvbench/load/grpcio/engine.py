@@ -10,7 +10,6 @@ to 163 µs of client CPU over grpc.aio, 194 to 387 µs over blocking threads, 24
 import os
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -36,6 +35,7 @@ from kvbench.load.plan import Phase, Plan
 from kvbench.load.shares import operation_names, unused_shares
 from kvbench.ops.kinds import KIND_NAMES, Kind
 from kvbench.ops.results import PhaseResult
+from kvbench.own_process import module_command
 from kvbench.rt import bitmap
 from kvbench.stats.outages import SEEN, Seen
 from kvbench.stats.phase_total import PhaseTotal
@@ -64,7 +64,7 @@ class WorkerProcess:
         self._errors: IO[bytes] = tempfile.TemporaryFile()  # noqa: SIM115
         ours, theirs = socket.socketpair()
         with theirs:
-            command = [sys.executable, "-m", "kvbench.load.grpcio.process", str(theirs.fileno()), str(os.getpid())]
+            command = [*module_command("kvbench.load.grpcio.process"), str(theirs.fileno()), str(os.getpid())]
             self.process = subprocess.Popen(
                 command,
                 pass_fds=(theirs.fileno(),),
