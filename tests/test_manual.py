@@ -90,7 +90,9 @@ def test_every_command_it_shows_would_be_accepted(
     arguments: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The example of a file of one's own.
-    (tmp_path / "my.toml").write_text(starting_file("put"))
+    for name in ("my.toml", "replay.toml"):
+        (tmp_path / name).write_text(starting_file("put"))
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", "127.0.0.1:2379")
     write_benchmark(tmp_path / "misc" / "performance-config.yaml")
     monkeypatch.chdir(tmp_path)
     command: click.Command = kvbench

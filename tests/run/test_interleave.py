@@ -42,7 +42,7 @@ def run(request_of_two: RunRequest, made: list[tuple[str, int]], monkeypatch: py
         monkeypatch.setattr(SingleRun, "carry_out", carry_out)
         return run_all(request_of_two, PlainDisplay())
 
-    monkeypatch.setattr(interleave, "compile_kernels", lambda engine, targets, display: None)
+    monkeypatch.setattr(interleave, "compile_kernels", lambda *arguments: None)
     monkeypatch.setattr(interleave, "check_all", lambda request, progress: request.out.mkdir() or [])
     return run
 

@@ -34,8 +34,9 @@ esac
 
 
 @pytest.fixture
-def go(script: Script, tmp_path: Path) -> Callable[[str], Path]:
+def go(script: Script, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], Path]:
     """Puts such a ``go`` on PATH, whose programs say ``version``; returns the file of what it was asked for."""
+    monkeypatch.setattr("kvbench.targets.sources.conda.find_tool", lambda: None)
 
     def make(version: str) -> Path:
         log, go_mod = tmp_path / "asked", tmp_path / "go.mod"

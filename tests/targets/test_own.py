@@ -51,7 +51,8 @@ def test_a_commit_is_checked_out_and_built_once(repository: Path) -> None:
         ("etcd?build='echo no luck; exit 3',binary=x", "ended with exit code 3", "no luck"),
         ("etcd?commit=HEAD~7,binary=x", "git knows no commit 'HEAD~7'", "fetch-depth: 0"),
         ("etcd?commit=--help,binary=x", "git knows no commit '--help'", ""),
-        ("etcd?binary=which", "is no etcd that says its version", "command=..."),
+        ("etcd?binary=which", "is not executable", "chmod +x"),
+        ("etcd?build=chmod 755 which,binary=which", "is no etcd that says its version", "command=..."),
         ("etcd?binary=bin/none", "bin/none does not exist", "the program etcd"),
         ("zookeeper?binary=.", "holds no ZooKeeper", "folder that its jars are in"),
         ("etcd?command=./none --port {port}", "there is no program", "build= names the command"),
@@ -65,7 +66,7 @@ def test_what_cannot_be_built_or_found_is_said(repository: Path, target: str, wh
 
 
 def test_two_builds_of_one_program_are_refused(repository: Path) -> None:
-    text = "etcd?build='printf \"#!/bin/sh\\n# {0}\" > server',command=./server {{port}}"
+    text = "etcd?build='printf \"#!/bin/sh\\n# {0}\" > server; chmod 755 server',command=./server {{port}}"
     launch.check_startable(parse_target(text.format("a")))
     launch.check_startable(parse_target(text.format("a")))
     with pytest.raises(TargetError, match="and, for another target, by") as refused:

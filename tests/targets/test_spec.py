@@ -97,7 +97,7 @@ def test_texts_that_make_sense(text: str, spec: TargetSpec) -> None:
         ("etcd?command=./s {port} 'a", "is never closed", "%27"),
         ("etcd?command=./s {port},members=3", "members= is given beside command=", "in the command"),
         ("etcd?command=''", "has no value", "command=..."),
-        ("raft?binary=x", "binary= makes no sense for raft", "etcd?command=kvbench serve"),
+        ("raft?command=x", "command= makes no sense for raft", "etcd?command=kvbench serve"),
         ("etcd?binary=x,version=3.7.3", "version= and binary= are given together", "leave out version="),
         ("etcd?build=make", "build= does not say what to start", "command=..."),
         ("etcd://h?commit=main", "commit= is for servers that kvbench starts", "etcd?commit="),
