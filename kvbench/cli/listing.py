@@ -1,29 +1,28 @@
 """``kvbench list``: workloads and operations."""
 
+import tomllib
+
 from rich import box
 from rich.table import Table
 
 from kvbench.cli import consoles
-from kvbench.config.workload import load_workload
 from kvbench.config.workload_files import packaged_pods, packaged_workloads
 
 
 def list_workloads(as_json: bool) -> None:
-    """Names and questions."""
-    from kvbench.config.pods import load_pods
-    from kvbench.config.trace import is_trace, load_trace_workload
-
-    pods = [load_trace_workload(name) if is_trace(name) else load_pods(name) for name in packaged_pods()]
-    found = [*(load_workload(name) for name in packaged_workloads()), *pods]
+    """Names and questions. Loading the workloads whole would take seconds: some have 100,000 different pods."""
+    rows = []
+    for name, path in {**packaged_workloads(), **packaged_pods()}.items():
+        content = tomllib.loads(path.read_text(encoding="utf-8"))
+        rows.append({"name": name, **{key: content.get(key, "").strip() for key in ("question", "description")}})
     if as_json:
-        rows = [{"name": each.name, "question": each.question, "description": each.description} for each in found]
         consoles.print_json(rows)
         return
     table = Table(box=box.SIMPLE_HEAD)
     table.add_column("workload", no_wrap=True)
     table.add_column("question")
-    for each in found:
-        table.add_row(each.name, each.question)
+    for row in rows:
+        table.add_row(row["name"], row["question"])
     consoles.stdout().print(table)
 
 
