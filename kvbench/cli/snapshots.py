@@ -15,7 +15,7 @@ from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeR
 from rich.table import Table
 
 from kvbench.admin.addresses import join_address
-from kvbench.admin.channels import OPTIONS, explain, tls_credentials
+from kvbench.admin.channels import OPTIONS, explain, log_in, tls_credentials
 from kvbench.admin.credentials import Credentials
 from kvbench.cli import consoles
 from kvbench.cli.serving import QUOTA_GIB_MAX, is_loopback, parse_address, plan_addresses
@@ -76,18 +76,6 @@ def parse_endpoint(text: str) -> tuple[str, Credentials]:
     return spec.addresses[0], spec.credentials
 
 
-def log_in(channel: grpc.Channel, credentials: Credentials) -> tuple[tuple[str, str], ...]:
-    """The metadata of calls by the user, if there is one. Raises grpc.RpcError."""
-    if not credentials.user:
-        return ()
-    request = messages.AuthenticateRequest(name=credentials.user, password=credentials.password)
-    authenticate: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(
-        methods.AUTHENTICATE.path, None, None
-    )
-    response = authenticate(request.SerializeToString(), timeout=LOGIN_TIMEOUT_S)
-    return (("token", messages.AuthenticateResponse.FromString(response).token),)
-
-
 def fetch(endpoint: str, credentials: Credentials, fd: int, report: Report) -> None:
     """Write what a member streams to a file. Raises TargetError, OSError."""
     tls, options = tls_credentials(credentials), (*OPTIONS, *KEEP_ALIVE)
@@ -99,7 +87,7 @@ def fetch(endpoint: str, credentials: Credentials, fd: int, report: Report) -> N
         )
         done = left = 0
         try:
-            for response in call(messages.SnapshotRequest(), metadata=log_in(channel, credentials)):
+            for response in call(messages.SnapshotRequest(), metadata=log_in(channel, credentials, LOGIN_TIMEOUT_S)):
                 write_at(fd, response.blob, done)
                 done, left = done + len(response.blob), response.remaining_bytes
                 report(done, done + left)
