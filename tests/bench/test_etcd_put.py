@@ -8,7 +8,7 @@ import pytest
 from kvbench.calibrate.null import etcd as null_etcd
 from kvbench.client import etcd
 from kvbench.grpc_server import sockets
-from kvbench.jit import JIT_ENABLED, kernel
+from kvbench.jit import JIT_ENABLED, bundle, kernel
 from kvbench.net import table
 from kvbench.ops.kinds import Kind
 from kvbench.ops.request_records import OUTCOME
@@ -24,6 +24,7 @@ ROUNDS = 300 if JIT_ENABLED else 2
 THREAD_CPU_CLOCK = 3
 
 
+@bundle
 class Joined(NamedTuple):
     """A client and a null server with memory between them."""
 

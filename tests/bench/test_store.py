@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pytest
 
-from kvbench.jit import JIT_ENABLED, kernel
+from kvbench.jit import JIT_ENABLED, bundle, kernel
 from kvbench.ops import entries
 from kvbench.rt.buffer import copy, store_be64
 from kvbench.rt.clock import read as read_clock
@@ -27,6 +27,7 @@ THREAD_CPU_CLOCK = 3
 PUT, GET, TXN = 0, 1, 2
 
 
+@bundle
 class Bench(NamedTuple):
     """A store and what is needed to ask it."""
 

@@ -165,14 +165,15 @@ def test_members_that_applied_the_same_and_hold_something_else_are_told() -> Non
     assert "are at different revisions" in last.differing
 
 
-def test_every_workload_is_checked_on_every_store(kvbench: Start) -> None:
+@pytest.mark.parametrize("stores", [("raft",), pytest.param(STORES, marks=pytest.mark.long)], ids="+".join)
+def test_every_workload_is_checked_on_every_store(kvbench: Start, stores: tuple[str, ...]) -> None:
     """A few of them; `kvbench check` without names takes all."""
     named = ("ycsb-e", "cas-contention", "pods-apart")
-    command = kvbench("check", *named, *(part for store in STORES for part in ("--target", store)), "--json")
+    command = kvbench("check", *named, *(part for store in stores for part in ("--target", store)), "--json")
     code, output = command.finish()
     assert code == 0, command.text
     verdicts = json.loads(output)
-    assert {(each["workload"], each["target"]) for each in verdicts} == {(name, at) for name in named for at in STORES}
+    assert {(each["workload"], each["target"]) for each in verdicts} == {(name, at) for name in named for at in stores}
     assert all(each["verdict"] == "ok" and each["operations"] > 0 for each in verdicts)
     assert not command.out.exists()  # nothing is kept of what was well
 

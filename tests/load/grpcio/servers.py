@@ -1,6 +1,5 @@
 """Real servers for the tests of the grpcio engine and of ``admin``, with TLS and users where asked for."""
 
-import os
 import shutil
 import signal
 import subprocess
@@ -90,9 +89,8 @@ def running_etcd(folder: Path, *flags: str, credentials: Credentials = NOBODY) -
 @contextmanager
 def started(folder: Path, command: Sequence[str], address: str, credentials: Credentials) -> Iterator[int]:
     """A server's process, from when it leads until it is killed."""
-    unsynced = os.environ | {"ETCD_UNSAFE_NO_FSYNC": "true"}  # Other tests can stall the disk beyond the time-outs.
     with open(folder / "log", "wb") as log:
-        process = subprocess.Popen(command, cwd=folder, env=unsynced, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        process = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
     try:
         wait_until_it_leads(address, credentials, folder / "log")
         yield process.pid

@@ -167,7 +167,7 @@ def test_leases(address: str) -> None:
 
 
 def test_a_watch_reports_every_put_once(address: str) -> None:
-    phase = Phase("measure", duration_s=2.0, count=150, arrival="constant", rates_ops_s=(200.0,))
+    phase = Phase("measure", duration_s=2.0, arrival="steps", rates_ops_s=(148.0, 2.0))  # time for the events
     keys = Keys(count=5, size_bytes=32, prefix="watched/", distribution="sequential")
     plan = plan_of(Kind.PUT, phase=phase, prefix="", keys=keys, watchers=10, watched_keys=5)
     (result,) = carry_out(address, plan)
@@ -279,12 +279,13 @@ def test_timeouts_have_an_unknown_outcome(tmp_path: Path) -> None:
 
 
 def test_a_server_that_dies_ends_nothing_but_its_requests(tmp_path: Path) -> None:
-    with running_etcd(tmp_path / "m1") as (address, pid):
-        phase = Phase("measure", duration_s=3.0, arrival="constant", rates_ops_s=(100.0,))
+    with running_etcd(tmp_path / "m1", "--unsafe-no-fsync") as (address, pid):
+        # It dies in the quiet second: a call made just before gRPC notices would rightly end as a time-out.
+        phase = Phase("measure", duration_s=3.0, arrival="steps", rates_ops_s=(100.0, 1.0, 199.0))
         engine = GrpcioEngine(plan_of(Kind.PUT, phase=phase, prefix="d/", timeout_s=0.5), NOBODY, [address])
         engine.open()
         engine.start_phase(phase)
-        wait_until(lambda: engine.poll()[0].completed >= 20)
+        wait_until(lambda: engine.poll()[0].completed >= 101)
         os.kill(pid, signal.SIGKILL)
         result = engine.finish_phase()
         engine.close()

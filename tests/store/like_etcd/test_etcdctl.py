@@ -209,7 +209,8 @@ def test_a_cluster(version: str, store3: RunningTarget, tmp_path: Path) -> None:
     alone = [tool.start[0], "--endpoints", store3.members[0].address]
     subprocess.run([*alone, "snapshot", "save", str(save)], check=True, capture_output=True, timeout=PATIENCE_S)
     assert save.stat().st_size % 512 == 32
-    refused = tool.run(["user", "list"])
+    assert tool.run(["user", "list"]).returncode == 0
+    refused = tool.run(["member", "remove", "1"])
     assert refused.returncode != 0 and "Unimplemented" in refused.stderr
     tool.said("del", "", "--prefix")
 

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from kvbench.jit import kernel
+from kvbench.jit import bundle, kernel
 from kvbench.rt import rng
 from kvbench.store.raft import core, invariants, setup
 from kvbench.store.raft.invariants import SEEN, Witness
@@ -81,6 +81,7 @@ GLOBAL = np.dtype(
 )
 
 
+@bundle
 class Storm(NamedTuple):
     """A cluster of up to MEMBERS_MAX in arrays, and what happens to it."""
 
