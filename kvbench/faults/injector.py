@@ -134,7 +134,7 @@ class Injector:
             return failure
         raise failure
 
-    def finish(self, go_on: bool) -> None:
+    def finish(self, go_on: bool, is_interrupted: Callable[[], bool]) -> None:
         """The phase is over: undo what is still broken. ``go_on``: and wait until all members serve again.
 
         Raises TargetError when one does not come back.
@@ -143,7 +143,8 @@ class Injector:
         schedule, self.schedule, self._phase = self.schedule, None, None
         if schedule is None:
             return
-        schedule.end(abort=not go_on)
+        schedule.end(abort=not go_on, is_interrupted=is_interrupted)
+        go_on = go_on and not is_interrupted()
         self._follow_restarts()
         self.warnings += schedule.missed
         if go_on and schedule.failure is not None:

@@ -18,6 +18,7 @@ from kvbench.targets.running import TargetError
 
 LOOK_AHEAD_S = 0.3
 """A fault's members are selected this long before it is due."""
+POLL_S = 0.1
 
 
 class NotInjectedError(Exception):
@@ -69,14 +70,17 @@ class Schedule:
             raise NotInjectedError(f"it needs a target with intercept={'+'.join(sorted(missing))}")
         return self._launch(replace(fault, at_s=self.elapsed_s))
 
-    def end(self, abort: bool) -> None:
-        """Undo all faults and wait for that. With ``abort``, members that are down are not restarted."""
+    def end(self, abort: bool, is_interrupted: Callable[[], bool] = lambda: False) -> None:
+        """Undo all faults and wait for that. With ``abort``, members that are down are not restarted.
+
+        An upgrade or a restore may go on for minutes, so an interruption during the wait aborts too.
+        """
         with self._lock:
             self._ended.set()
-        for each in self.active:
-            each.injection.release(abort)
-        for each in self.active:
-            each.thread.join()
+        while active := self.active:
+            for each in active:
+                each.injection.release(abort or is_interrupted())
+            active[0].thread.join(POLL_S)
         self._timer.join()
 
     def _follow_plan(self, faults: Sequence[Fault]) -> None:

@@ -182,11 +182,13 @@ class _Watch:
     def mend(self, injector: Injector) -> None:
         """The phase is over: all members are to serve again."""
         try:
-            injector.finish(go_on=self.failure is None)
+            injector.finish(go_on=self.failure is None, is_interrupted=lambda: self.loop.interruption.count > 0)
         except ArtifactError as error:
             self._cannot_write(error)
         except TargetError as error:
             self.failure = self.failure or self._broken(error)
+        if self.loop.interruption.count and self.failure is None:
+            self.failure = RunFailure(ExitCode.INTERRUPTED, f"interrupted in phase {self.phase.name}")
 
     def _broken(self, error: TargetError) -> RunFailure:
         what = f"{self.loop.label}: {error.what}"

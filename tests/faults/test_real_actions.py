@@ -10,8 +10,10 @@ from typing import TypeVar
 import psutil
 import pytest
 
+from kvbench.cli import main
 from kvbench.faults import injection
 from kvbench.faults.actions.disk import DiskFull
+from kvbench.faults.actions.maintenance import Maintenance
 from kvbench.faults.actions.network import CLOSE, HOLD, Cut
 from kvbench.faults.plan import Fault
 from kvbench.faults.schedule import NotInjectedError, Schedule
@@ -106,3 +108,19 @@ def test_no_helper_outlives_kvbench(kvbench: Start, tmp_path: Path, how: int) ->
     command.process.send_signal(how)
     command.process.wait(60)
     assert psutil.wait_procs(children, timeout=30)[1] == []
+
+
+def test_ctrl_c_aborts_a_step_that_outlasts_its_phase(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    aborted = []
+
+    def outlast(_action: Maintenance, step: injection.Injection) -> None:
+        step.begin()
+        step.undo_at = float("inf")
+        step.hold()
+        psutil.Process().send_signal(signal.SIGTERM)  # Handled like SIGINT, which background jobs ignore.
+        aborted.append(eventually(lambda: step.aborted))
+
+    monkeypatch.setattr(Maintenance, "run", outlast)
+    file = workload(tmp_path, 'at_s = 1\nwhat = "backup"')
+    options = ["--target", "etcd", "--set", "phases.measure.duration_s=4", "--out", str(tmp_path / "out")]
+    assert main(["run", file, *options]) == 130 and aborted == [True]
