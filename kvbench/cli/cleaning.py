@@ -1,7 +1,9 @@
 """``kvbench clean``: remove the keys that a killed run left on an existing cluster."""
 
+import socket
 import sys
-from contextlib import closing
+from collections.abc import Sequence
+from contextlib import closing, suppress
 
 import click
 from rich.console import Console
@@ -53,7 +55,7 @@ def _check(target: Target, prefix: str) -> None:
 
 def _confirm(target: Target, prefix: str, found: Leftovers, yes: bool) -> None:
     for run in marks.running():
-        if run.target == target.text:
+        if run.target == target.text or _endpoints(run.addresses) & _endpoints(target.spec.addresses):
             raise ConfigError(f"a run is still loading {target.text} ({run.folder}): end it or wait for it first")
     if yes:
         return
@@ -62,6 +64,17 @@ def _confirm(target: Target, prefix: str, found: Leftovers, yes: bool) -> None:
     elif prefix != Keys.prefix:
         # Other applications number their keys too.
         raise ConfigError(f"found {found.count:,} keys such as {found.example}: if kvbench wrote them, add --yes")
+
+
+def _endpoints(addresses: Sequence[str]) -> set[tuple[str, str]]:
+    """(host, port) of each address, as written and as resolved."""
+    found = set()
+    for address in addresses:
+        host, _, port = address.lower().rpartition(":")
+        found.add((host, port))
+        with suppress(OSError, UnicodeError):
+            found.update((str(info[4][0]), port) for info in socket.getaddrinfo(host.strip("[]"), None))
+    return found
 
 
 def _delete(admin: Admin, prefix: str) -> int:

@@ -8,6 +8,7 @@ import json
 import os
 import time
 import uuid
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -34,6 +35,8 @@ class Running:
     """The artifact's."""
     workload: str
     target: str
+    addresses: Sequence[str] = ()
+    """host:port of the members that it uses."""
 
 
 @dataclass(frozen=True)
@@ -50,12 +53,13 @@ class Mark:
 class Inbox:
     """The run's end: says that it listens, and takes marks."""
 
-    def __init__(self, folder: Path, workload: str, target: str) -> None:
+    def __init__(self, folder: Path, workload: str, target: str, addresses: Sequence[str] = ()) -> None:
         """Where it cannot be written, marks reach the run by its folder only, or not at all."""
         self._path = folder.absolute() / FILE
         self._read = 0
-        self._announced = cache_folder() / "running" / f"{os.getpid()}.json"
-        about = Running(os.getpid(), start_time(os.getpid()), str(folder.absolute()), workload, target)
+        # An alternating gate has two runs in one process.
+        self._announced = cache_folder() / "running" / f"{os.getpid()}-{uuid.uuid4().hex[:12]}.json"
+        about = Running(os.getpid(), start_time(os.getpid()), str(folder.absolute()), workload, target, addresses)
         with suppress(OSError):
             self._path.touch()
         with suppress(OSError):

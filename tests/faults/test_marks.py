@@ -59,10 +59,18 @@ def test_what_is_no_mark_is_passed_over(tmp_path: Path) -> None:
 def test_of_several_runs_one_has_to_be_named_and_dead_ones_are_forgotten(tmp_path: Path) -> None:
     first = marks.Inbox(tmp_path, "paced", "etcd")
     folder = tmp_path / "cache" / "running"
-    known = json.loads((folder / f"{os.getpid()}.json").read_text())
+    known = json.loads(next(folder.glob(f"{os.getpid()}-*.json")).read_text())
     (folder / "1.json").write_text(json.dumps(known | {"target": "raft"}))
     (folder / "2.json").write_text(json.dumps(known | {"start": 1}))
     with pytest.raises(ConfigError, match=r"2 measurements are under way; say which: --run .* \(paced on etcd\)"):
         find(None)
     assert not (folder / "2.json").exists()
+    first.close()
+
+
+def test_two_runs_of_one_process_are_both_announced(tmp_path: Path) -> None:
+    first, second = (marks.Inbox(tmp_path / name, "put", name) for name in ("a", "b"))
+    assert sorted(run.target for run in marks.running()) == ["a", "b"]
+    second.close()
+    assert [run.target for run in marks.running()] == ["a"]
     first.close()

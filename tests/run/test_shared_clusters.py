@@ -13,6 +13,7 @@ from kvbench.admin.connect import connect
 from kvbench.artifact import raw
 from kvbench.cli import main
 from kvbench.config.workload import ConfigError, load_workload
+from kvbench.faults.marks import Inbox
 from kvbench.ops.errors import ErrorCode
 from kvbench.run.stop_rules import StopMonitor, parse_stop_rule
 from kvbench.targets import launch
@@ -120,6 +121,10 @@ def test_clean_removes_only_what_kvbench_names(
         for refused in ("team/ --yes", "/ --yes", "team/a --yes", "team/a/"):
             assert main(["clean", *target, "--prefix", *refused.split()]) == 2
         assert main(["clean", *target, "--prefix", "team/a/", "--dry-run"]) == 0
+        alias = f"localhost:{address.rpartition(':')[2]}"
+        with closing(Inbox(tmp_path, "smoke", f"{kind}://{alias}", [alias])):
+            assert main(["clean", *target, "--prefix", "team/a/", "--yes"]) == 2
+        assert "a run is still loading" in capsys.readouterr().err
         assert admin.count_keys("team/a/") == left >= 100
         capsys.readouterr()
         assert main(["clean", *target, "--prefix", "team/a/", "--yes", "--json"]) == 0
