@@ -29,6 +29,7 @@ def kvbench_gate(tmp_path: Path) -> Gate:
         from kvbench.cli.gate_options import GateOptions, settled
         from kvbench.cli.gating import judge
         from kvbench.gate import reports
+        from kvbench.gate.verdict import shows_failures
 
         limits = (fail,) if isinstance(fail, str) else tuple(fail)
         command = ["kvbench", "gate", *([workload] if workload else []), f"--baseline={baseline}"]
@@ -58,7 +59,7 @@ def kvbench_gate(tmp_path: Path) -> Gate:
         said = "\n".join(reports.lines(result))
         if result.verdict == "regressed":
             pytest.fail(said, pytrace=False)
-        if result.verdict == "inconclusive" and options.inconclusive == "fail":
+        if result.verdict == "inconclusive" and (options.inconclusive == "fail" or shows_failures(result.findings)):
             pytest.skip(said)
         return reports.as_document(result)
 

@@ -29,7 +29,7 @@ from kvbench.gate.result import GateResult
 from kvbench.gate.running import GateRequest, carry_out
 from kvbench.gate.stored import is_stored, is_target, judge_stored
 from kvbench.gate.thresholds import Threshold, parse_thresholds
-from kvbench.gate.verdict import Verdict
+from kvbench.gate.verdict import Finding, Verdict, shows_failures
 from kvbench.load.shares import operation_names
 from kvbench.run.checks import hide_password, parse_targets
 from kvbench.run.display import make_display
@@ -65,13 +65,13 @@ def gate_command(options: GateOptions) -> int:
             return SKIP
         return code if code == ExitCode.INTERRUPTED else ABORT + code
     _write_reports(options, result)
-    return exit_code(options, result.verdict)
+    return exit_code(options, result.verdict, result.findings)
 
 
-def exit_code(options: GateOptions, verdict: Verdict) -> int:
+def exit_code(options: GateOptions, verdict: Verdict, findings: Sequence[Finding] = ()) -> int:
     """What a verdict becomes. A self-test that is not clear proves nothing, so it never passes."""
     if verdict == Verdict.INCONCLUSIVE:
-        if options.inconclusive == "pass" and not options.self_test:
+        if options.inconclusive == "pass" and not options.self_test and not shows_failures(findings):
             return ExitCode.OK
         return SKIP if options.bisect else ExitCode.INCONCLUSIVE
     if options.self_test:

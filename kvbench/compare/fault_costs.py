@@ -1,5 +1,6 @@
 """What faults and marks cost each side: figures to compare, and a sentence to read out."""
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -19,6 +20,11 @@ OWN_CLIENTS_LONGER_S = 2.0
 OVERLAPPED = "until the next fault, which began before this one was undone"
 Cost = Mapping[str, Any]
 """What a fault cost one operation, as in a summary."""
+
+
+def is_unrecovered(cost: Cost) -> bool:
+    """Whether the rate before the fault is known (only then is there a goodput) and was not seen again."""
+    return cost["recovery_s"] is None and cost["goodput_share"] is not None
 
 
 def _worst(
@@ -75,10 +81,14 @@ def met(comparison: Comparison, phase: str) -> Iterator[Met]:
     for side in comparison.sides:
         alike: dict[tuple[str, int], list[Mapping[str, Any]]] = {}
         for run in side.of_phase(phase).values():
-            for place, fault in enumerate(run.get("faults", ())):
-                key = (str(fault["title"]), -1) if fault.get("repeated") else ("", place)
-                alike.setdefault(key, []).append(fault)
-        for same in alike.values():
+            occurrences: Counter[str] = Counter()
+            for fault in run.get("faults", ()):
+                title = str(fault["title"])
+                occurrences[title] += 1
+                # A fault that found no member has used up its number. Marks have none.
+                number = -1 if fault.get("repeated") else fault.get("fault") or occurrences[title]
+                alike.setdefault((title, number), []).append(fault)
+        for same in sorted(alike.values(), key=lambda faults: faults[0].get("at_s", 0.0)):
             is_overlapped = any(fault.get("overlapped_by") for fault in same)
             outcomes = tuple(str(fault["outcome"]) for fault in same if "outcome" in fault)
             title = str(same[0]["title"]) + (f" {len(same):,} times" if same[0].get("repeated") else "")
@@ -158,6 +168,8 @@ def _lost(side: Side) -> str:
         return ""
     if "violated" in verdicts:
         return ", and something was LOST or WRONG"
+    if {run["repeat"] for run in side.runs} != {run["repeat"] for run in side.runs if run.get("check")}:
+        verdicts.add("unknown")
     checks = [run["check"] for run in side.runs if run.get("check")]
     if verdicts == {"ok"} and any(check.get("rolled_back_writes") or check.get("deleted_keys") for check in checks):
         return ", no unexpected loss"

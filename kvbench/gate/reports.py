@@ -71,6 +71,7 @@ def _finding(finding: Finding) -> dict[str, Any]:
         "verdict": str(finding.verdict),
         "pairs": finding.pairs,
         "why": finding.why,
+        "unrecovered_pairs": finding.unrecovered_pairs,
         "implicit": finding.threshold is NO_MORE_ERRORS,
         "baseline_value": finding.baseline_value,
         "candidate_value": finding.candidate_value,

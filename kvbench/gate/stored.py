@@ -89,6 +89,9 @@ def check_valid(runs: Sequence[StoredRun]) -> None:
     """Refuse runs that do not count: judging the rest would hide the worst results. Raises RunFailure."""
     if notes := invalid_notes(runs):
         raise RunFailure(ExitCode.INVALID_RUN, "; ".join(notes), "fix the cause or restore the files, then run again")
+    if undecided := [run.folder.name for run in runs if run.manifest.get("exit_code") == ExitCode.INCONCLUSIVE]:
+        what = f"the check of {', '.join(undecided)} could not decide whether anything was lost"
+        raise RunFailure(ExitCode.INCONCLUSIVE, what, "see the run's warnings for the cause, then run again")
 
 
 def _folders_of(text: str) -> list[Path]:

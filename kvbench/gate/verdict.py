@@ -16,6 +16,7 @@ from itertools import count
 import numpy as np
 
 from kvbench.compare.comparison import Side
+from kvbench.compare.fault_costs import RECOVERY, is_unrecovered
 from kvbench.compare.metrics import ERRORS, Run, failures_of
 from kvbench.compare.pairs import BOUND_ERROR, Floats, bound_rank, walsh_averages
 from kvbench.gate.thresholds import NO_MORE_ERRORS, Threshold
@@ -42,6 +43,8 @@ CHANCE_DEVIATIONS = 3.0
 """A run may exceed the failures expected from its baseline by FEW_FAILURES plus so many Poisson deviations."""
 SUSPICIOUS_RATIO = 2.0
 """A candidate that tends to fail this many times the baseline's share does not pass, even before that is certain."""
+EXTREME_LOG_RATIO = 100.0
+"""Beyond any measured one, but finite so that it can be averaged."""
 
 
 class Verdict(StrEnum):
@@ -79,6 +82,8 @@ class Finding:
     """Medians over the judged pairs; for absolute limits the worst runs; for NO_MORE_ERRORS shares of all requests."""
     pairs_least: int = 0
     """With fewer pairs the rule cannot reach the verdict that the estimate points to."""
+    unrecovered_pairs: int = 0
+    """Pairs in which the baseline's rate came back after a fault and the candidate's did not."""
 
     @property
     def change(self) -> float | None:
@@ -120,7 +125,7 @@ def judge(
 def _pairs_least(finding: Finding, gated: int, in_looks: bool) -> int:
     if finding.threshold.is_absolute:
         return LOOKS[0]
-    looks_worse = finding.loss is not None and finding.loss >= finding.threshold.limit
+    looks_worse = finding.unrecovered_pairs or (finding.loss is not None and finding.loss >= finding.threshold.limit)
     return next(pairs for pairs in count(1) if ranks(pairs, gated, in_looks)[0 if looks_worse else 1])
 
 
@@ -137,7 +142,7 @@ def _excess_failures(baseline: Side, candidate: Side, pairs: Sequence[int], rank
     excess = walsh_averages((failed[1] - tolerated) / total[1])
     before, after = (failed.sum(axis=1) / total.sum(axis=1)).tolist()
     is_sure = rank > 0 and excess[rank - 1] > 0
-    if not is_sure and not (np.median(excess) > 0 and after > SUSPICIOUS_RATIO * before):
+    if not is_sure and not (failed[1].sum() > tolerated.sum() and after > SUSPICIOUS_RATIO * before):
         return []
     finding = Finding(
         NO_MORE_ERRORS, Verdict.REGRESSED if is_sure else Verdict.INCONCLUSIVE, len(pairs), baseline_value=before,
@@ -166,6 +171,11 @@ def overall(findings: Sequence[Finding]) -> Verdict:
     if Verdict.REGRESSED in verdicts:
         return Verdict.REGRESSED
     return Verdict.PASSED if verdicts == {Verdict.PASSED} else Verdict.INCONCLUSIVE
+
+
+def shows_failures(findings: Sequence[Finding]) -> bool:
+    """Whether the candidate failed more requests or did not recover, which ``--inconclusive pass`` does not excuse."""
+    return any(finding.threshold is NO_MORE_ERRORS or finding.unrecovered_pairs for finding in findings)
 
 
 def replay(
@@ -215,6 +225,10 @@ def _compared(
     if len(known) < len(pairs):
         missing = len(pairs) - len(known)
         why = f"{missing} of {len(pairs)} pairs have no {threshold.metric.name} of {operation} that can be relied on"
+        if threshold.metric is RECOVERY:
+            own = [candidate.of_phase(phase)[pair] for pair, value in zip(pairs, first, strict=True) if value]
+            if unrecovered := sum(_has_unrecovered_fault(run, operation) for run in own):
+                return _without_recovery(threshold, known, unrecovered, len(pairs), bounds[0])
         runs = [run for side in (baseline, candidate) for run in side.of_phase(phase).values()]
         is_short = any(threshold.metric.is_doubtful(run, operation) for run in runs)
         return Finding(threshold, Verdict.INCONCLUSIVE, len(pairs), why=why, needs_longer_runs=is_short)
@@ -224,6 +238,21 @@ def _compared(
     finding = _decided(threshold, -logs if threshold.metric.higher_is_better else logs, bounds)
     before, after = np.median(known, axis=0).tolist()
     return replace(finding, operation=operation, baseline_value=before, candidate_value=after)
+
+
+def _has_unrecovered_fault(run: Run, operation: str) -> bool:
+    costs = (fault["operations"].get(operation) for fault in run.get("faults", ()))
+    return any(cost is not None and is_unrecovered(cost) for cost in costs)
+
+
+def _without_recovery(
+    threshold: Threshold, known: Sequence[tuple[float, float]], unrecovered: int, pairs: int, rank: int
+) -> Finding:
+    """No recovery ranks as worse than any time. Pairs without a baseline figure count in the candidate's favour."""
+    unknown = pairs - len(known) - unrecovered
+    logs = [*(np.log(b / a) for a, b in known), *[EXTREME_LOG_RATIO] * unrecovered, *[-EXTREME_LOG_RATIO] * unknown]
+    verdict = _decided(threshold, np.array(logs), (rank, 0)).verdict
+    return Finding(threshold, verdict, pairs, unrecovered_pairs=unrecovered)
 
 
 def _decided(threshold: Threshold, worse: Floats, bounds: tuple[int, int]) -> Finding:
@@ -255,8 +284,11 @@ def _limited(threshold: Threshold, baseline: Side, candidate: Side, phase: str, 
     operation = threshold.operation or main_operation(baseline, phase)
     worst = []
     for side in (baseline, candidate):
-        known = [value for value in _values(threshold, side, phase, pairs, operation) if value is not None]
-        worst.append(max(known, default=None))
+        if threshold.metric is ERRORS:
+            values = [ERRORS.read(run, operation) for run in side.runs if run["repeat"] in pairs]
+        else:
+            values = _values(threshold, side, phase, pairs, operation)
+        worst.append(max((value for value in values if value is not None), default=None))
     if worst[1] is None:
         why = f"no pair has {threshold.metric.name} of {operation}" if pairs else ""
         return Finding(threshold, Verdict.INCONCLUSIVE, len(pairs), why=why)

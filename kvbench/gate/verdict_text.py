@@ -25,6 +25,8 @@ def there_are(pairs: int) -> str:
 
 def measured(finding: Finding) -> str:
     """Both sides' values and the plain change: "1.20 → 1.50 ms (+25 %)"."""
+    if finding.unrecovered_pairs:
+        return f"the candidate's rate did not come back in {finding.unrecovered_pairs} of {finding.pairs} pairs"
     if finding.why or finding.candidate_value is None:
         return finding.why or "no pair to judge"
     metric = finding.threshold.metric
@@ -87,6 +89,8 @@ def remedy(findings: Sequence[Finding], method: str) -> str:
         return f"make {max(lacking)} pairs or more{options}: with these limits, fewer cannot give a verdict"
     if any(finding.threshold is NO_MORE_ERRORS for finding in unclear):
         return f"the candidate failed more requests in some pairs: see the warnings, or make more pairs{options}"
+    if any(finding.unrecovered_pairs for finding in unclear):
+        return "the candidate did not always recover: see its logs, or load for longer after the fault"
     if all((finding.pairs_needed or 0) > max(LOOKS[-1], finding.pairs) for finding in unclear):
         scatter = percent(max(finding.scatter or 0.0 for finding in unclear))
         return f"the pairs scatter by {scatter}, too much for this limit: allow a larger loss, or load for longer"

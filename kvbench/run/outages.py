@@ -35,14 +35,23 @@ def tables(comparison: Comparison) -> Iterator[Table]:
 
 def cells(each: fault_costs.Met) -> Iterator[str]:
     """One row's figures."""
-    for key in ("unavailable_s", "recovery_s"):
-        yield _time(each.known(key))
+    yield _time(each.known("unavailable_s"))
+    yield _recovery(each)
     shares = each.known("goodput_share")
     yield f"{100 * np.median(shares):.1f} %" if shares else "-"
     for key in ("failed", "unknown_outcomes"):
         yield f"{np.median(each.known(key)):,.0f}"
     for key in ("clients_of_lost", "other_clients"):
         yield _time([float(cost[key]["unavailable_s"]) for cost in each.costs if cost[key] is not None])
+
+
+def _recovery(each: fault_costs.Met) -> str:
+    unrecovered = sum(map(fault_costs.is_unrecovered, each.costs))
+    seconds = each.known("recovery_s") + [np.inf] * unrecovered
+    if not unrecovered:
+        return _time(seconds)
+    note = "not seen" if unrecovered == len(seconds) else f"not seen in {unrecovered} of {len(seconds)}"
+    return note if np.isinf(np.median(seconds)) else f"{_time(seconds)} ({note})"
 
 
 def _time(seconds: list[float]) -> str:

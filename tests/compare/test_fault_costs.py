@@ -4,6 +4,7 @@ from typing import Any
 
 from kvbench.compare import fault_costs
 from kvbench.compare.comparison import of_summary
+from kvbench.run import outages
 from tests.compare.entries import entry
 
 RULES = {"reconnect_to": "next", "reconnect_s": 0.01, "silence_s": 0.0, "retry": "nothing"}
@@ -99,3 +100,25 @@ def test_stranded_clients_late_answers_outcome_and_overhead_are_reported() -> No
     ]
     overhead = fault_costs.rules(of_summary({"runs": [run]}))[-1]
     assert overhead == "overhead: kvbench's relay used 4.0 % of a core for etcd (1.2.3)"
+
+
+def test_runs_that_never_recovered_count_in_the_median() -> None:
+    for times, shown in (([1, None, None], "not seen in 2 of 3"), ([1, 2, None], "2.00 s (not seen in 1 of 3)")):
+        runs = [met("etcd", repeat, cost(1.0, 0, recovery_s=each)) for repeat, each in enumerate(times)]
+        (row,) = fault_costs.met(of_summary({"runs": runs}), "measure")
+        assert list(outages.cells(row))[1] == shown
+
+
+def test_nothing_lost_needs_every_run_checked() -> None:
+    (text,) = sentences(met("etcd", 1, cost(1.0, 0), check={"verdict": "ok"}), met("etcd", 2, cost(1.0, 0)))
+    assert "whether anything was lost is unknown" in text
+
+
+def test_a_missed_fault_does_not_shift_the_others() -> None:
+    runs = [met("etcd", repeat, cost(1.0, 0), cost(5.0, 0)) for repeat in (1, 2)]
+    for run in runs:
+        for number, fault in enumerate(run["faults"], 1):
+            fault.update(fault=number, at_s=10.0 * number)
+    del runs[0]["faults"][0]
+    rows = fault_costs.met(of_summary({"runs": runs}), "measure")
+    assert [row.known("unavailable_s") for row in rows] == [[1.0], [5.0, 5.0]]

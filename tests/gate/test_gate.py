@@ -262,3 +262,11 @@ def test_a_file_without_a_workload_says_so(tmp_path: Path, capsys: pytest.Captur
     (tmp_path / "gate.toml").write_text('[gate]\nbaseline = "etcd"\ncandidate = "etcd"\nfail = ["p99:5%"]\n')
     assert gate(tmp_path / "gate.toml") == ExitCode.BAD_CONFIGURATION
     assert 'gate.workload is missing: add a line such as workload = "put"' in capsys.readouterr().err
+
+
+def test_a_stored_run_with_an_undecided_check_cannot_pass(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    folder = results.write(tmp_path / "runs", repeats=1, seconds=2)
+    path = folder / "etcd-1" / "manifest.json"
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"exit_code": 5}))
+    assert gate("--baseline", folder, "--candidate", folder, *FAIL, "--inconclusive=pass") == ExitCode.INCONCLUSIVE
+    assert "the check of etcd-1 could not decide" in capsys.readouterr().err

@@ -3,12 +3,15 @@
 import numpy as np
 import pytest
 
+from kvbench.cli.gate_options import GateOptions
+from kvbench.cli.gating import exit_code
 from kvbench.compare.comparison import Side
 from kvbench.gate import verdict, verdict_text
 from kvbench.gate.result import STORED
 from kvbench.gate.thresholds import parse_threshold, parse_thresholds
 from kvbench.gate.verdict import LOOKS, LOWER_RANKS, Verdict
 from tests.compare.entries import with_p99
+from tests.compare.test_fault_costs import cost, met
 from tests.gate.sides import side
 
 TRIALS = 150
@@ -116,6 +119,7 @@ def failing(name: str, failures: list[int], code: str = "UNAVAILABLE") -> Side:
         ([0] * 6, [1, 3, 2, 1, 1, 4], (), Verdict.PASSED),
         ([500] * 6, [520] * 6, (), Verdict.PASSED),
         ([0] * 6, [0, 500, 0, 500, 500, 0], (), Verdict.INCONCLUSIVE),
+        ([0] * 6, [0, 0, 10_000, 0, 0, 0], (), Verdict.INCONCLUSIVE),
         ([0] * 10, [0, 500, 0, *[500] * 7], (), Verdict.REGRESSED),
     ],
 )
@@ -144,3 +148,28 @@ def test_a_lost_compare_and_swap_is_no_failure() -> None:
 def test_the_remedy_names_what_was_lacking(limits: tuple[str, ...], rates: list[int], remedy: str) -> None:
     findings = verdict.replay(parse_thresholds(limits), side("a", [1000.0] * 6), side("b", rates), "measure", True)
     assert remedy in verdict_text.remedy(findings, STORED)
+
+
+@pytest.mark.parametrize(("failures", "code"), [(0, 0), (500, 5)])
+def test_inconclusive_pass_does_not_excuse_failed_requests(failures: int, code: int) -> None:
+    sides = failing("a", [0] * 3), failing("b", [failures] * 3)
+    findings = verdict.replay(parse_thresholds(("p50:5%",)), *sides, "measure", True)
+    assert exit_code(GateOptions(inconclusive="pass"), verdict.overall(findings), findings) == code
+
+
+def test_an_error_limit_covers_every_phase_and_ignores_watch_events() -> None:
+    early = {**failing("b", [500]).runs[0], "phase": "early"}
+    early["operations"]["watch"] = {"completed": 1_000_000, "errors": {}}
+    candidate = Side("b", "b", (early, *failing("b", [0]).runs))
+    (found,) = verdict.replay(parse_thresholds(("errors:1%",)), failing("a", [0]), candidate, "measure", True)
+    assert (found.verdict, found.candidate_most) == (Verdict.REGRESSED, 500 / 10_500)
+
+
+@pytest.mark.parametrize(("never", "expected"), [(6, Verdict.REGRESSED), (1, Verdict.INCONCLUSIVE)])
+def test_no_recovery_is_worse_than_any_time(never: int, expected: Verdict) -> None:
+    baseline, candidate = (
+        Side(name, name, tuple(met(name, pair, cost(1.0, 0, recovery_s=each)) for pair, each in enumerate(times)))
+        for name, times in (("a", [1.0] * 6), ("b", [None] * never + [1.0] * (6 - never)))
+    )
+    (found,) = verdict.replay(parse_thresholds(("recovery:20%",)), baseline, candidate, "measure", True)
+    assert found.verdict == expected and f"did not come back in {never} of 6" in verdict_text.sentence(found)
