@@ -8,7 +8,7 @@ import pytest
 
 from kvbench.cli import main, serving
 from kvbench.config.source import ConfigError
-from kvbench.store.server.settings import MemberSettings, from_json
+from kvbench.store.server.settings import TOKEN_NAME, MemberSettings, from_json
 from kvbench.tls.certificates import Authority
 
 PEERS = "127.0.0.1:1001,127.0.0.1:1002,127.0.0.1:1003"
@@ -30,6 +30,8 @@ def serve(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, **options: Any) -> Me
         "request_bytes": "1536KiB", "message_bytes": "1MiB",
     }  # fmt: skip
     assert serving.serve_command(serving.ServeOptions(**(given | options))) == 0
+    assert '"token"' not in became[0].to_json()
+    monkeypatch.setenv(TOKEN_NAME, became[0].environment()[TOKEN_NAME])
     assert from_json(became[0].to_json()) == became[0]
     return became[0]
 
@@ -124,6 +126,9 @@ def security(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, An
         "cluster": {"members": 3},
         "peer-tls": {"peer_cert_file": cert, "peer_key_file": key},
         "peer-ca": {"peer_trusted_ca_file": ca},
+        "one-by-one": {"member": 1, "peers": "0.0.0.0:2379,0.0.0.0:2380,0.0.0.0:2381"},
+        "token": {"token": "a long secret"},
+        "own-peer-ca": {"peer_trusted_ca_file": Authority(tmp_path_factory.mktemp("peers")).issue("peer")[0]},
         "dial": {"dial_peers": "127.0.0.1:1"},
     }
 
@@ -134,6 +139,9 @@ def security(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, An
         ("tls ca", ""),
         ("tls password", ""),
         ("tls ca cluster peer-tls peer-ca", ""),
+        ("tls ca one-by-one peer-tls peer-ca", "any client can act as a member"),
+        ("tls ca one-by-one peer-tls peer-ca token", ""),
+        ("tls ca one-by-one peer-tls own-peer-ca", ""),
         ("tls", "requires client authentication"),
         ("password", "requires TLS"),
         ("tls ca cluster", "requires TLS between members"),

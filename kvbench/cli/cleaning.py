@@ -26,7 +26,7 @@ def clean_command(text: str, prefix: str, dry_run: bool, yes: bool, as_json: boo
     _check(target, prefix)
     deleted = 0
     with closing(connect(target.spec.kind, target.spec.addresses, target.spec.credentials)) as admin:
-        found = find_leftovers(admin, prefix)
+        found = find_leftovers(admin, target.spec, prefix)
         if found.foreign is not None:
             raise ConfigError(
                 f"{target.text} has the key {found.foreign[:200]!r}, which kvbench did not write, so nothing under"
@@ -60,7 +60,11 @@ def _confirm(target: Target, prefix: str, found: Leftovers, yes: bool) -> None:
     if yes:
         return
     if sys.stdin.isatty():
-        click.confirm(f"Delete {found.count:,} keys such as {found.example} from {target.text}?", abort=True, err=True)
+        click.confirm(
+            f"Delete {found.count:,} keys such as {found.example} from {target.text_with_addresses}?",
+            abort=True,
+            err=True,
+        )
     elif prefix != Keys.prefix:
         # Other applications number their keys too.
         raise ConfigError(f"found {found.count:,} keys such as {found.example}: if kvbench wrote them, add --yes")

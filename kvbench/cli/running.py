@@ -109,7 +109,7 @@ def parse_cpus(text: str | None) -> tuple[int, ...]:
 
 def confirm(request: RunRequest) -> None:
     """Ask, on a terminal, before an existing cluster is loaded."""
-    existing = [target.text for target in request.targets if not target.spec.is_local]
+    existing = [target.text_with_addresses for target in request.targets if not target.spec.is_local]
     if not existing or not sys.stdin.isatty():
         return
     prefix = request.workload.plan.keys.prefix

@@ -2,6 +2,7 @@
 
 import ipaddress
 import os
+import re
 import secrets
 import select
 import signal
@@ -146,7 +147,7 @@ class ServeOptions:
         )
         check_password_file(settings)
         if not self.insecure:
-            check_exposure(settings)
+            check_exposure(settings, random_secret=not self.peers)
         return settings
 
 
@@ -175,7 +176,13 @@ def check_password_file(settings: MemberSettings) -> None:
         raise ConfigError(str(error)) from None
 
 
-def check_exposure(settings: MemberSettings) -> None:
+def certificates_in(path: str) -> set[bytes]:
+    """The certificates of a PEM file in base64; none for an empty path."""
+    text = b"".join(Path(path).read_bytes().split()) if path else b""
+    return set(re.findall(rb"CERTIFICATE-----([^-]+)-----END", text))
+
+
+def check_exposure(settings: MemberSettings, random_secret: bool) -> None:
     """Beyond loopback, clients and members must use TLS and prove who they are. Raises ConfigError."""
     exposed = [host for host, _ in settings.addresses + settings.dial_addresses if not is_loopback(host)]
     missing = []
@@ -185,6 +192,9 @@ def check_exposure(settings: MemberSettings) -> None:
         missing.append("client authentication (--trusted-ca-file or --root-password-file)")
     if len(settings.addresses) > 1 and not settings.peer_tls.ca:
         missing.append("TLS between members (--peer-cert-file, --peer-key-file, --peer-trusted-ca-file)")
+    no_secret = len(settings.addresses) > 1 and not random_secret and settings.secret in ("", MemberSettings.token)
+    if no_secret and certificates_in(settings.client_tls.ca) & certificates_in(settings.peer_tls.ca):
+        missing.append(f"a separate CA for peers or a secret in {SECRET_NAME} (else any client can act as a member)")
     if exposed and missing:
         raise ConfigError(
             f"{exposed[0]} can be reached from other machines, which requires {' and '.join(missing)}; add that,"
@@ -228,7 +238,7 @@ def become(settings: MemberSettings) -> None:
     """This process becomes the member: nothing of the command line stays in its memory."""
     sys.stdout.flush()
     sys.stderr.flush()
-    os.execv(MEMBER_COMMAND[0], [*MEMBER_COMMAND, settings.to_json()])
+    os.execve(MEMBER_COMMAND[0], [*MEMBER_COMMAND, settings.to_json()], settings.environment())
 
 
 def serve_cluster(settings: MemberSettings, members: int) -> int:
@@ -236,7 +246,7 @@ def serve_cluster(settings: MemberSettings, members: int) -> int:
 
     They start and end together, so the secret by which they know each other is a new one each time, and kept nowhere.
     """
-    environment = os.environ | {SECRET_NAME: secrets.token_hex(16)}
+    environment = settings.environment() | {SECRET_NAME: secrets.token_hex(16)}
     life, alive = os.pipe()
     children: list[subprocess.Popen[str]] = []
     signals: list[int] = []

@@ -1,6 +1,7 @@
 """``check = true``: once the load is over, was anything lost or wrong? See docs/checking.md."""
 
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -25,6 +26,7 @@ from kvbench.ops.kinds import Kind
 from kvbench.run.deletions import deletion_rows
 from kvbench.run.last_look import LastLook, run_phase
 from kvbench.run.request import Display, ExitCode, RunFailure
+from kvbench.run.stop_rules import StopRule
 from kvbench.targets.spec import TargetSpec
 
 PROOF = "check.txt"
@@ -77,7 +79,14 @@ class RunCheck:
     """The end of a checked run, with its engine and its servers still up."""
 
     def __init__(
-        self, engine: LoadEngine, plan: Plan, spec: TargetSpec, addresses: list[str], label: str, display: Display
+        self,
+        engine: LoadEngine,
+        plan: Plan,
+        spec: TargetSpec,
+        addresses: list[str],
+        label: str,
+        display: Display,
+        stop_rules: Sequence[StopRule] = (),
     ) -> None:
         """``addresses``: of every member. ``label``: the target, for people."""
         self.engine = with_history(engine)
@@ -85,7 +94,7 @@ class RunCheck:
         self.spec = spec
         self.undecided: list[str] = []
         self.not_checked: list[str] = []
-        self.last = LastLook(plan, spec, list(addresses), label, display, self.undecided)
+        self.last = LastLook(plan, spec, list(addresses), label, display, self.undecided, stop_rules)
 
     def carry_out(self, folder: Path, journal: Journal) -> Checked:
         """Read everything back, and check it all. Writes PROOF to ``folder`` unless all is well."""

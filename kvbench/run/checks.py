@@ -94,12 +94,13 @@ def check_runnable(request: RunRequest, progress: Progress = silent) -> None:
     plan = request.workload.plan
     connections = plan.connections + watch_connections(plan, 0, 1)
     allow_connections(connections)
+    from_one_host = connections if request.pool is None else request.pool.connections_from_one_host(connections)
     for target in request.targets:
         if check_startable(target.spec, progress) is None:
             # Asks every member for its version: one that does not answer, or a certificate that cannot be read.
             cluster = ExistingCluster(target.spec)
             try:
-                cluster.require_connections(connections if request.pool is None else 0)
+                cluster.require_connections(from_one_host)
             finally:
                 cluster.stop()
 

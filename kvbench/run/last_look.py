@@ -1,8 +1,9 @@
 """What a store holds once the load of a checked run is over: keys, leases, and whether its members agree."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 import numpy as np
 import numpy.typing as npt
@@ -18,7 +19,9 @@ from kvbench.load.interface import EngineError, Progress
 from kvbench.load.plan import Operation, Phase, Plan
 from kvbench.ops.history import ABSENT, HISTORY, OK, READ
 from kvbench.ops.kinds import Kind
-from kvbench.run.request import Display, PhaseView
+from kvbench.ops.results import PhaseResult
+from kvbench.run.request import Display, ExitCode, PhaseView, RunFailure
+from kvbench.run.stop_rules import STOP_REMEDY, StopMonitor, StopRule
 from kvbench.targets.spec import TargetSpec
 
 TRIES = 3
@@ -44,6 +47,7 @@ class LastLook:
     display: Display
     undecided: list[str] = field(default_factory=list)
     """What could not be found out, in sentences."""
+    stop_rules: Sequence[StopRule] = ()
     last_session: int = 0
     """Each connection that reads has a number of its own, below 0 and descending."""
     differing: str = ""
@@ -78,7 +82,7 @@ class LastLook:
         try:
             engine.open()
             view = PhaseView(self.label, phase.name, 0.0, phase.count)
-            run_phase(engine, phase, lambda progress: self._show(view, progress))
+            run_phase(engine, phase, partial(self._follow, view, StopMonitor(self.stop_rules)))
             self.display.phase_done(view)
             rows: History = engine.history.rows().copy()
         except EngineError as error:
@@ -92,8 +96,12 @@ class LastLook:
         reads: History = rows[rows["act"] == READ]
         return reads
 
-    def _show(self, view: PhaseView, progress: Progress) -> None:
-        """How reading back is getting on."""
+    def _follow(self, view: PhaseView, monitor: StopMonitor, progress: Progress, part: PhaseResult | None) -> None:
+        """Show how reading back is getting on. Raises RunFailure once a limit of ``--stop-if`` is exceeded."""
+        if breach := monitor.poll(progress, part):
+            self.display.phase_done(view)
+            what = f"{self.label}: stopped while reading keys back, so nothing was checked: {breach}"
+            raise RunFailure(ExitCode.INVALID_RUN, what, STOP_REMEDY, ends_all=True)
         view.elapsed_s, view.completed, view.errors = progress.elapsed_s, progress.completed, progress.errors
         view.in_flight, view.rate_ops_s = progress.in_flight, progress.completed / max(progress.elapsed_s, 1e-9)
         self.display.update(view)
@@ -169,12 +177,14 @@ class LastLook:
         return False
 
 
-def run_phase(engine: FastEngine, phase: Phase, show: Callable[[Progress], None] = lambda progress: None) -> None:
-    """A phase from start to end. ``show`` gets its progress."""
+def run_phase(
+    engine: FastEngine, phase: Phase, on_poll: Callable[[Progress, PhaseResult | None], None] = lambda *_: None
+) -> None:
+    """A phase from start to end. ``on_poll`` gets its progress and the seconds that became final."""
     engine.start_phase(phase)
     running = True
     while running:
         time.sleep(POLL_S)
         running = engine.running()
-        show(engine.poll()[0])
+        on_poll(*engine.poll())
     engine.finish_phase()

@@ -3,13 +3,18 @@
 import re
 from dataclasses import dataclass
 
-from kvbench.admin.contract import Admin
+from kvbench.admin.contract import Admin, AdminError
 from kvbench.config import pods_run
+from kvbench.control import reading
+from kvbench.control.plane import kubelets, nodes, objects
+from kvbench.targets.spec import TargetSpec
 
 LOAD_KEY = re.compile(r"([0-9]+/)?[0-9]+\.*(-[0-9a-f]{16})?")
 """What follows the prefix (``load.keys``): directory, number, padding, and on ZooKeeper a lease's session."""
-POD_KEY = re.compile(r"(pods|minions|events|leases)(/.*)?")
-"""A real Kubernetes cluster always has other keys too, such as its namespaces."""
+POD_KEY = re.compile(r"(pods|minions|events|leases)(/[^\ufffd]*)?")
+"""Not enough by itself: a Kubernetes cluster may keep only its events or leases in an etcd."""
+OWN_OBJECTS = (objects.BEGINNING, nodes.OPENING + b'"unschedulable":', kubelets.RENEWED, kubelets.EVENT_TEXT)
+"""How kvbench's objects begin. An API server's never do, whether in protobuf, JSON or encrypted."""
 
 
 @dataclass(frozen=True)
@@ -20,11 +25,11 @@ class Leftovers:
     """Keys named the way kvbench names them."""
     example: str
     foreign: str | None
-    """The first key named otherwise, where the search ended."""
+    """The first key that is not kvbench's, where the search ended."""
 
 
-def find_leftovers(admin: Admin, prefix: str) -> Leftovers:
-    """Check the name of every key under ``prefix``. Raises AdminError."""
+def find_leftovers(admin: Admin, spec: TargetSpec, prefix: str) -> Leftovers:
+    """Check the name of every key under ``prefix``, and under /registry/ its value. Raises AdminError."""
     pattern = POD_KEY if prefix == pods_run.PREFIX else LOAD_KEY
     count, example = 0, ""
     for name in admin.names_below(prefix):
@@ -32,4 +37,15 @@ def find_leftovers(admin: Admin, prefix: str) -> Leftovers:
             return Leftovers(count, example, prefix + name)
         count += 1
         example = example or prefix + name.rstrip(".")
-    return Leftovers(count, example, None)
+    return Leftovers(count, example, _foreign_object(spec, prefix) if count and pattern is POD_KEY else None)
+
+
+def _foreign_object(spec: TargetSpec, prefix: str) -> str | None:
+    try:
+        stored = reading.objects(spec.kind, spec.addresses, prefix, spec.credentials)
+        return next((key for key, value, *_ in stored if not value.startswith(OWN_OBJECTS)), None)
+    except reading.FAILURES as error:
+        raise AdminError(
+            f"cannot read the values under {prefix!r} at {spec.addresses[0]}, so nothing was deleted",
+            "put a member that answers first in --target, and give a user who may read them",
+        ) from error

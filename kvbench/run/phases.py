@@ -16,7 +16,7 @@ from kvbench.measure.sampler import Sampler
 from kvbench.ops.results import RESPONSE, PhaseResult
 from kvbench.run.interrupt import Interruption
 from kvbench.run.request import Display, ExitCode, PhaseView, RunFailure
-from kvbench.run.stop_rules import StopMonitor, StopRule
+from kvbench.run.stop_rules import STOP_REMEDY, StopMonitor, StopRule
 from kvbench.stats import histograms, percentiles, verdict
 from kvbench.targets.running import RunningTarget, TargetError
 
@@ -111,7 +111,6 @@ class _Watch:
         self.pods = loop.engine if isinstance(loop.engine, PodsEngine) else None
         self.failure: RunFailure | None = None
         self._monitor = StopMonitor(loop.stop_rules)
-        self._answers, self._answered_s = 0, 0.0
         self._polls = 0
         self._ended_at = 0.0
         self._hurried = False
@@ -133,16 +132,10 @@ class _Watch:
 
     def check_stop_rules(self, progress: Progress, part: PhaseResult | None) -> None:
         """End all runs once a limit of ``--stop-if`` is exceeded."""
-        answers = progress.completed + progress.errors
         # Pods in flight wait for a node, not for an answer.
-        if answers > self._answers or not progress.in_flight or self.pods is not None:
-            self._answers, self._answered_s = answers, progress.elapsed_s
-        breach = "" if part is None else self._monitor.breach(part)
-        breach = breach or self._monitor.breach_by_silence((progress.elapsed_s - self._answered_s) * 1e9)
-        if breach:
+        if breach := self._monitor.poll(progress, part, expects_answers=self.pods is None):
             what = f"{self.loop.label}: stopped after {progress.elapsed_s:.1f} s of phase {self.phase.name}: {breach}"
-            remedy = "the results so far are kept; lower the load with --max-rate, or raise the limit"
-            self.end(RunFailure(ExitCode.INVALID_RUN, what, remedy, ends_all=True))
+            self.end(RunFailure(ExitCode.INVALID_RUN, what, STOP_REMEDY, ends_all=True))
 
     def check_workers(self) -> None:
         """End all runs once a worker is lost: the load is no longer the plan's."""

@@ -40,6 +40,13 @@ class Target:
     label: str
     """Unique within the run; names the folder."""
 
+    @property
+    def text_with_addresses(self) -> str:
+        """For confirmations: a name, or endpoints taken from the environment, would hide which cluster is meant."""
+        if all(address in self.text for address in self.spec.addresses):
+            return self.text
+        return f"{self.text} ({', '.join(self.spec.addresses)})"
+
 
 @dataclass(frozen=True)
 class RunRequest:

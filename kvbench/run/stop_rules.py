@@ -7,6 +7,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from kvbench.config.source import ConfigError
+from kvbench.load.interface import Progress
 from kvbench.ops.errors import ErrorCode
 from kvbench.ops.results import ERROR, RESPONSE, PhaseResult
 from kvbench.stats import histograms, percentiles, verdict
@@ -17,6 +18,7 @@ SILENCE_NS_MIN = 1_000_000_000
 UNITS_NS = {"us": 1e3, "µs": 1e3, "ms": 1e6, "s": 1e9}
 PERCENTILES_PPM = {"p50": 500_000, "p90": 900_000, "p95": 950_000, "p99": 990_000, "p99.9": 999_000, "max": 1_000_000}
 ERRORS = "errors"
+STOP_REMEDY = "the results so far are kept; lower the load with --max-rate, or raise the limit"
 
 
 @dataclass(frozen=True)
@@ -53,6 +55,15 @@ class StopMonitor:
     def __init__(self, rules: Sequence[StopRule]) -> None:
         self._rules = rules
         self._window: list[PhaseResult] = []
+        self._answers, self._answered_s = 0, 0.0
+
+    def poll(self, progress: Progress, part: PhaseResult | None, expects_answers: bool = True) -> str:
+        """Take in one poll of an engine. Returns which limit is exceeded and by what, or ""."""
+        answers = progress.completed + progress.errors
+        if answers > self._answers or not progress.in_flight or not expects_answers:
+            self._answers, self._answered_s = answers, progress.elapsed_s
+        breach = "" if part is None else self.breach(part)
+        return breach or self.breach_by_silence((progress.elapsed_s - self._answered_s) * 1e9)
 
     def breach(self, part: PhaseResult) -> str:
         """Add the seconds that became final. Returns which limit is exceeded and by what, or ""."""

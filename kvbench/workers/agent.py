@@ -1,6 +1,7 @@
 """The worker's side of a run: some of the plan's load threads, driven by the coordinator's calls."""
 
 import logging
+import resource
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -99,7 +100,9 @@ _agents: dict[str, Agent] = {}
 
 
 def prepare() -> None:
-    """Get the load engine's machine code ready."""
+    """Raise the limit on open files, and get the load engine's machine code ready."""
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     logger = logging.getLogger("distributed.worker")
     logger.addFilter(_is_not_our_call)
     ahead.compile_ahead([ahead.LOAD_ENGINE], logger.info)

@@ -58,6 +58,8 @@ class DistributedEngine:
         """Connect every worker to the store. Raises EngineError."""
         self._hosts = self._pool.require(host.describe)
         self._refuse_foreign_loopback()
+        if self._plan.watchers:
+            host.require_one_clock(self._hosts.values())
         each = self._plan.threads // len(self._pool.workers)
         calls = {
             worker: partial(agent.open_run, self._run_id, self._factory, range(number * each, (number + 1) * each))

@@ -5,10 +5,13 @@ import importlib.metadata
 import os
 import platform
 import time
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 import kvbench
+from kvbench.load.interface import EngineError
 
 
 def _source_digest() -> str:
@@ -54,3 +57,18 @@ def simulated_offset_ns() -> int:
 def read_clock(clock: int) -> int:
     """The time in ns by ``time.CLOCK_MONOTONIC`` or ``time.CLOCK_REALTIME``."""
     return time.clock_gettime_ns(clock) + simulated_offset_ns()
+
+
+def require_one_clock(hosts: Iterable[Host]) -> None:
+    """Raise EngineError unless a watcher on one of the hosts can time a write made on another."""
+    names = {each.boot_id: each.name for each in hosts}
+    if len(names) > 1:
+        raise EngineError(
+            "watch latencies need writers and watchers on one clock, but the workers run on different machines"
+            f" ({', '.join(names.values())}): use workers on one machine, or --set watch.watchers=0"
+        )
+
+
+def busiest_share(workers: Sequence[str], connections: int) -> int:
+    """How many of the connections come from the IP address that has the most ``workers`` (Dask addresses)."""
+    return connections * max(Counter(worker.rpartition(":")[0] for worker in workers).values()) // len(workers)

@@ -88,6 +88,10 @@ class WorkerPool:
                 offsets[worker] = clocks.offset_of(exchanges)
         return offsets, failures
 
+    def connections_from_one_host(self, total: int) -> int:
+        """The most connections that a store will see from one address."""
+        return host.busiest_share(self.workers, total)
+
     def check(self) -> None:
         """Raise EngineError for a worker whose software or time of day differs from this machine's."""
         remedy = "install the same versions on every machine and restart the workers"

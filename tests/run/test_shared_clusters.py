@@ -5,7 +5,10 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
+import grpc
+import numpy as np
 import psutil
 import pytest
 
@@ -13,12 +16,17 @@ from kvbench.admin.connect import connect
 from kvbench.artifact import raw
 from kvbench.cli import main
 from kvbench.config.workload import ConfigError, load_workload
+from kvbench.control.plane.kubelets import EVENT_TEXT
 from kvbench.faults.marks import Inbox
 from kvbench.ops.errors import ErrorCode
+from kvbench.run.checks import parse_targets
+from kvbench.run.last_look import LastLook
+from kvbench.run.request import RunFailure
 from kvbench.run.stop_rules import StopMonitor, parse_stop_rule
 from kvbench.targets import launch
 from kvbench.targets.running import Member, RunningTarget
 from kvbench.targets.spec import parse_target
+from kvbench.wire.proto import messages, methods
 from tests.run.conftest import Command
 
 SHORT = ["--set", "phases.warm-up.duration_s=0", "--set", "phases.measure.duration_s=1", "--set", "keys.count=100"]
@@ -130,3 +138,27 @@ def test_clean_removes_only_what_kvbench_names(
         assert main(["clean", *target, "--prefix", "team/a/", "--yes", "--json"]) == 0
         counts = json.loads(capsys.readouterr().out)
         assert (counts["found"], counts["deleted"], admin.count_keys("team/a/")) == (left, left, 0)
+
+
+@pytest.mark.slow
+def test_clean_spares_an_etcd_of_kubernetes_events(etcd: Member) -> None:
+    real_json = b'{"kind":"Event","apiVersion":"v1","metadata":{"name":"web.1"}}'
+    with grpc.insecure_channel(etcd.address) as channel, closing(connect("etcd", [etcd.address])) as admin:
+        for value, code, left in ((b"k8s\0", 2, 1), (real_json, 2, 1), (EVENT_TEXT, 0, 0)):
+            request = messages.PutRequest(key=b"/registry/events/default/web.1", value=value)
+            channel.unary_unary(methods.PUT.path)(request.SerializeToString(), timeout=30)
+            assert main(["clean", "--target", f"etcd://{etcd.address}", "--prefix", "/registry/", "--yes"]) == code
+            assert admin.count_keys("/registry/") == left
+
+
+@pytest.mark.slow
+def test_a_limit_stops_reading_back(etcd: Member) -> None:
+    plan = load_workload("put", ["check=true", "load.max_rate_ops_s=50"]).plan
+    look = LastLook(plan, parse_target("etcd"), [etcd.address], "etcd", Mock(), stop_rules=[parse_stop_rule("p99:1us")])
+    with pytest.raises(RunFailure, match=r"reading keys back.*--stop-if p99:1us"):
+        look.at_keys(np.arange(1000))
+
+
+def test_confirmations_name_the_addresses() -> None:
+    plain, named = parse_targets(["etcd://127.0.0.1:1", "etcd://127.0.0.1:1?name=live"])
+    assert (plain.text_with_addresses, named.text_with_addresses) == (plain.text, "live (127.0.0.1:1)")

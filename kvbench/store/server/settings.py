@@ -10,7 +10,8 @@ from typing import NamedTuple
 SNAPSHOTS_BY_SIZE, SNAPSHOTS_OFF = -1, 0
 PASSWORD_BYTES_MAX = 1024
 SECRET_NAME = "KVBENCH_CLUSTER_SECRET"
-"""In the environment of members that are all started by one process, which no other user can read."""
+TOKEN_NAME = "KVBENCH_MEMBER_TOKEN"
+"""Both are in a member's environment, which unlike its command line no other user can read."""
 
 
 class TlsFiles(NamedTuple):
@@ -87,15 +88,19 @@ class MemberSettings:
         return password
 
     def to_json(self) -> str:
-        """For a command line."""
-        return json.dumps(asdict(self))
+        """For a command line, so without the token: see ``environment``."""
+        return json.dumps({name: value for name, value in asdict(self).items() if name != "token"})
+
+    def environment(self) -> dict[str, str]:
+        """For the member's process."""
+        return os.environ | {TOKEN_NAME: self.token}
 
 
 def from_json(text: str) -> MemberSettings:
-    """What ``to_json`` wrote."""
+    """What ``to_json`` and ``environment`` wrote."""
     fields = json.loads(text)
     for name in ("addresses", "dial_addresses"):
         fields[name] = tuple((host, port) for host, port in fields[name])
     for name in ("client_tls", "peer_tls"):
         fields[name] = TlsFiles(*fields[name])
-    return MemberSettings(**fields)
+    return MemberSettings(**fields, token=os.environ.get(TOKEN_NAME, MemberSettings.token))

@@ -58,6 +58,7 @@ class Members:
                 self.processes[place] = subprocess.Popen(
                     [sys.executable, "-m", "kvbench.store.server", self.settings[place].to_json()],
                     stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True,
+                    env=self.settings[place].environment(),
                 )  # fmt: skip
         for place in places:
             pipe = self.process(place).stdout
