@@ -109,12 +109,13 @@ def test_the_log_has_what_this_is_about(written: Written) -> None:
     assert written.is_prefix(log, written.files, len(SIZES))
 
 
-def test_every_flipped_bit_is_refused_and_its_record_named(written: Written) -> None:
+@pytest.mark.parametrize("step", [max(STEP, 7), pytest.param(1, marks=[pytest.mark.slow, pytest.mark.long])])
+def test_every_flipped_bit_is_refused_and_its_record_named(written: Written, step: int) -> None:
     """Also without the mark's help, in zeros that no record has come to, and where a sector is nearly all zeros."""
     codes: Counter[int] = Counter()
     for number, content in written.files.items():
         damaged = bytearray(content)
-        for bit in range(0, 8 * SEGMENT_BYTES, STEP):
+        for bit in range(0, 8 * SEGMENT_BYTES, step):
             damaged[bit >> 3] ^= 1 << (bit & 7)
             how, _, damage = outcome(written, {**written.files, number: bytes(damaged)}, 0)
             damaged[bit >> 3] ^= 1 << (bit & 7)
@@ -122,7 +123,7 @@ def test_every_flipped_bit_is_refused_and_its_record_named(written: Written) -> 
             offset = next(begin for begin, end in written.records[number] if begin <= bit >> 3 < end)
             assert (damage.number, damage.offset) == (number, offset), bit
             codes[damage.code] += 1
-    assert sum(codes.values()) == len(range(0, 8 * SEGMENT_BYTES, STEP)) * 4
+    assert sum(codes.values()) == len(range(0, 8 * SEGMENT_BYTES, step)) * 4
     assert set(codes) == {LogDamage.BAD_HEADER, LogDamage.BAD_CONTENT, LogDamage.STRAY_BITS}
 
 
