@@ -19,7 +19,7 @@ from enum import IntEnum
 from typing import TypedDict
 
 from kvbench.jit import kernel
-from kvbench.jit.records import Float64, Int64, Table, dtype_of, new_table
+from kvbench.jit.records import Float64, Int64, Table, new_table
 from kvbench.load import random_streams
 from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase
@@ -51,11 +51,8 @@ class Stretch(TypedDict):
     slope: Float64  # change of the rate, requests/s per s
 
 
-ARRIVAL = dtype_of(Stretch)
-
-
 def new_arrival(phase: Phase, seed: int) -> Table[Stretch]:
-    """The schedule of ``phase`` as ARRIVAL[n]: one stretch for constant and Poisson, one more than a ramp or the steps.
+    """The schedule of ``phase``: one stretch for constant and Poisson, one more than a ramp or the steps.
 
     Raises ValueError for an unknown kind, a wrong number of rates, a rate that is negative or 0 where it may not be,
     and for a ramp or steps without duration.

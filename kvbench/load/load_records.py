@@ -118,7 +118,6 @@ class PhaseState(CommonPhase):
     completed: Int64
     second_tries: Int64
     standing: Int64  # watches that stand
-    deferred: Int64  # times that an answer was left unread until the next request was due
     cap_reached: Int64
     closed_loop: Int32
     protocol: Int32

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from kvbench.jit import bundle
-from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table, dtype_of
+from kvbench.jit.records import Buffer, Int32, Int64, Numbers, Table
 from kvbench.rt import libc
 from kvbench.tls.sessions import OpenSsl
 
@@ -52,9 +52,6 @@ class Connection(TypedDict):
     reconnects: Int64
     session: Int64  # TLS: tls.sessions; 0: plain text
     held: Int64  # TLS: 1 when input waits inside OpenSSL, where epoll cannot see it
-
-
-CONNECTION = dtype_of(Connection)
 
 
 class Endpoint(TypedDict):

@@ -201,15 +201,15 @@ class RunCheck:
 
     def proof(self, found: Checked, proofs: list[tuple[Violation, History]]) -> str:
         """What PROOF says: the first violations with the operations that prove them, and all others in a line each."""
-        told = [text_of(each, smallest(rows, each)) for each, rows in proofs[:PROOFS_MAX]]
+        texts = [text_of(each, smallest(rows, each)) for each, rows in proofs[:PROOFS_MAX]]
         shown = {each.what for each, _ in proofs[:PROOFS_MAX]}
         others = [what for what in dict.fromkeys([*found.violations, *found.undecided]) if what not in shown]
-        parts = [sentence_of(found), *told]
+        parts = [sentence_of(found), *texts]
         numbers = [int(rows["key"][row]) for each, rows in proofs[:1] for row in each.rows]
         for number in [number for number in numbers if number >= 0][:1]:
             parts.insert(1, f'Keys have numbers: key {number} is "{key_text(self.plan, number)}".')
         if others:
-            parts.append("\n".join(["Also:", *others] if told else others))
+            parts.append("\n".join(["Also:", *others] if texts else others))
         return "\n\n".join(parts) + "\n"
 
     def has_memory(self, records: int) -> bool:

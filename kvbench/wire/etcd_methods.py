@@ -137,7 +137,7 @@ class HeaderTable(TypedDict):
 
     inserted: Int64  # entries this end put into the peer's dynamic table
     common: Int64  # ``inserted`` when the last common field went in, 0: not yet
-    told: Int64  # the table size that this end uses, as last told to the peer
+    announced: Int64  # the table size that this end uses, as last sent to the peer
     paths: Annotated[Numbers, np.int64, METHODS_SENT]  # ``inserted`` when the method's path went in, 0: not yet
 
 
@@ -177,7 +177,7 @@ def reset(table: HeaderTable) -> None:
     """A new connection: the peer's dynamic table is empty and of the protocol's default size."""
     table["inserted"] = 0
     table["common"] = 0
-    table["told"] = hpack.TABLE_BYTES
+    table["announced"] = hpack.TABLE_BYTES
     for method in range(METHODS_SENT):
         table["paths"][method] = 0
 
@@ -191,7 +191,7 @@ def write_request_headers(
     ``peer_table_size`` is the smallest SETTINGS_HEADER_TABLE_SIZE that the peer has had on this connection.
     """
     path = table["paths"][method]
-    if peer_table_size < table["told"] or path == 0 or table["common"] == 0:
+    if peer_table_size < table["announced"] or path == 0 or table["common"] == 0:
         return _write_rare_headers(table, common, method, peer_table_size, buf, at)
     inserted = table["inserted"] + STATIC_COUNT + 1
     last = inserted - table["common"]
@@ -210,17 +210,17 @@ def _write_rare_headers(
     table: HeaderTable, common: CommonHeaders, method: int, peer_table_size: int, buf: Buffer, at: int
 ) -> int:
     """``write_request_headers`` where the table grows, shrinks or is not used."""
-    if peer_table_size < table["told"]:
+    if peer_table_size < table["announced"]:
         size = peer_table_size if peer_table_size >= TABLE_BYTES_NEEDED else 0
         if size == 0:
             reset(table)
-        table["told"] = size
+        table["announced"] = size
         at = hpack.write_integer(buf, at, 0x20, 31, size)
     buf[at] = 0x83
     buf[at + 1] = common["scheme"]
     at += 2
     size = _PATH_BYTES[method]
-    if table["told"] == 0:
+    if table["announced"] == 0:
         buf[at] = 4
         at = hpack.write_string(buf, at + 1, _PATH_TEXT, method * PATH_BYTES_MAX, size)
         copy(buf, at, common["literal"], 0, int(common["literal_bytes"]))
