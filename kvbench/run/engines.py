@@ -20,7 +20,7 @@ def compile_kernels(name: str, targets: Sequence[TargetSpec], display: Display, 
 
     The grpcio engine's processes see to theirs.
     """
-    from kvbench.jit import ahead  # numba, which the grpcio engine against etcd never needs here
+    from kvbench.jit import ahead  # LLVM, which the grpcio engine against etcd never needs here
     from kvbench.sched.scheduler import KERNELS as SCHEDULERS
 
     groups = {"fast": [ahead.LOAD_ENGINE], CONTROL: [ahead.CONTROL]}.get(name, [])

@@ -28,6 +28,7 @@ TRIES = 3
 """To read a key back."""
 HASH_TIMEOUT_S = 60.0
 POLL_S = 0.02
+READ_BACK = "read-back"
 CLIENTS, CONNECTIONS = 256, 16
 LEASE_POLL_S = 0.5
 
@@ -73,7 +74,7 @@ class LastLook:
     def _read(self, keys: npt.NDArray[np.int64], addresses: list[str]) -> History:
         """One read of each key, as far as it is answered."""
         connections = min(CONNECTIONS, len(keys))
-        phase = Phase("read-back", count=len(keys))
+        phase = Phase(READ_BACK, count=len(keys))
         plan = replace(
             self.plan, operations=(Operation(Kind.GET, 1.0),), phases=(phase,), clients=min(CLIENTS, len(keys)),
             connections=connections, watchers=0, watch_connections=0, threads=1, think_time_s=0.0, cpus=(),

@@ -19,6 +19,7 @@ from kvbench.run.display import milliseconds
 from kvbench.run.engines import CONTROL, compile_kernels
 from kvbench.run.interleave import FailedRun, RunOutcome
 from kvbench.run.interrupt import Interruption
+from kvbench.run.last_look import READ_BACK
 from kvbench.run.request import Display, ExitCode, PhaseView, RunFailure, RunRequest
 from kvbench.run.single import SingleRun
 from kvbench.study import estimates
@@ -62,8 +63,9 @@ class RunDisplay:
         self._display.update(replace(phase, target=f"{self.run}, {left} to the end: {phase.target}"))
 
     def phase_done(self, phase: PhaseView) -> None:
-        """Kept for the run's line."""
-        self.last = phase
+        """Kept for the run's line, unless it is a check's reading of keys."""
+        if phase.phase != READ_BACK:
+            self.last = phase
 
 
 @dataclass
