@@ -81,11 +81,14 @@ GLOBAL = np.dtype(
 )
 
 
+Cores = bundle(NamedTuple("Cores", [(f"m{member}", Raft) for member in range(MEMBERS_MAX)]))
+
+
 @bundle
 class Storm(NamedTuple):
     """A cluster of up to MEMBERS_MAX in arrays, and what happens to it."""
 
-    cores: tuple[Raft, ...]
+    cores: Cores
     """By member; their arrays are rows of state, peers, outbox, runs, sizes, reads and pending."""
     globals: npt.NDArray[np.void]
     disks: npt.NDArray[np.void]
@@ -124,7 +127,7 @@ def new_storm() -> Storm:
     reads, pending = np.zeros((n, 4), READ), np.zeros((n, 4), READ)
     rows = zip(state.reshape(n, 1), peers, outbox, runs, sizes, reads, pending, strict=True)
     return Storm(
-        cores=tuple(Raft(*row) for row in rows),
+        cores=Cores(*(Raft(*row) for row in rows)),
         globals=np.zeros(1, GLOBAL),
         disks=np.zeros(n, DISK),
         state=state,
@@ -152,7 +155,8 @@ def new_storm() -> Storm:
 @kernel
 def core_of(storm: Any, place: int) -> Any:
     """A member's core."""
-    return storm.cores[place]
+    cores = storm.cores
+    return (cores.m0, cores.m1, cores.m2, cores.m3, cores.m4)[place]
 
 
 @kernel

@@ -62,10 +62,11 @@ def test_what_is_written_now_opens_after_a_kill_and_from_a_snapshot(tmp_path: Pa
     assert found_in_restored(tmp_path / "saved.snap", tmp_path / "new") == before
 
 
-@pytest.fixture
-def samples() -> Path:
-    """What release 0.1.0 wrote at commit e81484d."""
+@pytest.fixture(params=["", "30c7af4"], ids=["e81484d", "30c7af4"])
+def samples(request: pytest.FixtureRequest) -> Path:
+    """What a release wrote."""
     folder = Path(os.environ.get("KVBENCH_SAMPLES") or PACKAGE_ROOT.parent.parent / "shared" / "data") / "released"
+    folder /= request.param
     if not folder.exists():
         pytest.skip("needs samples that an earlier release wrote: name their folder in KVBENCH_SAMPLES")
     return folder
@@ -73,10 +74,10 @@ def samples() -> Path:
 
 def test_a_released_folder_opens_whole(samples: Path, tmp_path: Path) -> None:
     """The member was killed while it wrote: what etcdctl had read from it before is there."""
-    with tarfile.open(samples / "d1-kill9.tar.xz") as archive:
+    with tarfile.open(next(samples.glob("*-kill9.tar.xz"))) as archive:
         archive.extractall(tmp_path, filter="data")
     expected = json.loads((samples / "expected.json").read_text())
-    with closing(Members(tmp_path / "log", 1, folders=[tmp_path / "d1"])) as members:
+    with closing(Members(tmp_path / "log", 1, folders=list(tmp_path.glob("d*")))) as members:
         found = found_in(members)
         assert found == {"revision": str(expected["header"]["revision"]), "kvs": expected["kvs"]}
         assert members.put(0, b"more") == expected["header"]["revision"] + 1
