@@ -2,7 +2,7 @@
 # make test    everything: lint, unit tests interpreted and with bounds checks, tests of the whole compiled
 # make unit    the tests that need no servers, compiled
 # make cover   which lines the unit tests reach, interpreted
-# make long    the tests that take a minute or more each, which `make test` leaves out
+# make long    the slowest tests, which `make test` leaves out
 # make bench   figures of single kernels, and the load engine's own ceiling
 # make gate    is this working tree slower than the last release? The built-in stores of both, in turns (5 minutes)
 # make soak    20,000 simulated runs of the built-in store (SEEDS=n for another number; half an hour)

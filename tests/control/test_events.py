@@ -14,7 +14,7 @@ from tests.control.placing import Start, found_in, place, workload
 
 pytestmark = pytest.mark.slow
 
-KINDS = ["raft", *(kind for kind in ("etcd", "zookeeper") if find_all(kind))]
+KINDS = ["raft", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("etcd", "zookeeper") if find_all(kind))]
 CLUSTER = """
 [store]
 filled = true

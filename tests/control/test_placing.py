@@ -14,6 +14,7 @@ from tests.control.placing import Start, found_in, place, workload, wrong_with
 pytestmark = pytest.mark.slow
 
 KINDS = ["raft", *(kind for kind in ("etcd", "zookeeper") if find_all(kind))]
+JVM_IS_LONG = [pytest.param(kind, marks=[pytest.mark.long] if kind == "zookeeper" else []) for kind in KINDS]
 CLUSTER = """
 [store]
 connections = 3
@@ -104,7 +105,7 @@ def test_all_engines_place_alike(start: Start, tmp_path: Path) -> None:
     assert [{key.rpartition("/")[2]: node for key, node in each.items()} for each in found] == [in_memory] * len(Engine)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", JVM_IS_LONG)
 def test_schedulers_that_compete_overfill_no_node_for_long(start: Start, tmp_path: Path, kind: str) -> None:
     """Both see every pod; a race that is lost is run again, and what a node refuses is replaced."""
     target = start(kind)
@@ -160,7 +161,7 @@ requests = {cpu = "500m"}
     assert wrong_with(target) == []
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", JVM_IS_LONG)
 def test_schedulers_are_killed_and_nothing_is_lost_or_bound_twice(start: Start, tmp_path: Path, kind: str) -> None:
     target = start(kind)
     text = '[[nodes]]\ncount = 10\nallocatable = {cpu = "40", memory = "64Gi"}\npods = 500\n[[pods]]\ncount = 3000\n'
@@ -200,7 +201,7 @@ def test_a_store_that_fills_up_ends_the_phase(start: Start, tmp_path: Path) -> N
     assert 0 < figures["bound"] < 3000
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", JVM_IS_LONG)
 def test_the_history_is_followed_while_schedulers_compete_and_are_killed(
     start: Start, tmp_path: Path, kind: str
 ) -> None:

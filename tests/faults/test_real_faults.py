@@ -67,6 +67,7 @@ def test_a_killed_leader_costs_time_and_comes_back(kvbench: Start, tmp_path: Pat
     assert run["members"][0]["samples"] > 3 and run["client_rules"]["retry"] == "nothing"
 
 
+@pytest.mark.long
 def test_everything_can_be_done_to_members_in_one_run(kvbench: Start, tmp_path: Path) -> None:
     file = workload(
         tmp_path, 'at_s = 1\nwhat = "hand-over"', 'at_s = 2\nfor_s = 1\nwhat = "stop"\nwhom = "follower"',

@@ -47,6 +47,7 @@ def test_no_such_folder(kvbench_gate):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_gate_that_makes_its_runs(tmp_path: Path) -> None:
     said = run_pytest(
         tmp_path,

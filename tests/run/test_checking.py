@@ -105,6 +105,7 @@ def as_it_was(target: RunningTarget, copy: Path) -> None:
 
 
 @pytest.mark.parametrize("store", [kind for kind in STORES if kind != "zookeeper"])
+@pytest.mark.long
 def test_writes_torn_off_the_log_of_a_member_without_fsync_are_missed(
     kvbench: Start, tmp_path: Path, store: str
 ) -> None:
@@ -141,6 +142,7 @@ def test_writes_torn_off_the_log_of_a_member_without_fsync_are_missed(
 
 
 @pytest.mark.parametrize("store", STORES)
+@pytest.mark.long
 def test_leases_are_checked_until_they_run_out(kvbench: Start, store: str) -> None:
     command = kvbench("run", "lease-churn", "--target", store, *SMALL, "--set", "load.connections=16",
                       "--set", "operations.lease_grant.ttl_s=2")  # fmt: skip

@@ -100,6 +100,7 @@ def test_every_kind_of_operation_succeeds(kvbench: Start, kind: str) -> None:
     assert "smoke, measure" in output and "read_modify_write" in output
 
 
+@pytest.mark.long
 def test_repeats_interleave_targets_with_fresh_servers(kvbench: Start) -> None:
     targets = [part for kind in (KINDS * 2)[:2] for part in ("--target", kind)]
     command = kvbench("run", "put", *targets, "--repeat", "2", "--seed", "3", *SHORT)

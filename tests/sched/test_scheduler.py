@@ -1,6 +1,7 @@
 """Every engine places as the naive scheduler does, pod by pod."""
 
 import numpy as np
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -101,6 +102,7 @@ def test_pods_give_way_where_that_costs_least(
             machine.pods.append(naive.Placed(number, pod))
 
 
+@pytest.mark.slow
 def test_preemption_looks_beyond_100_candidates_to_keep_a_budget() -> None:
     room = (("cpu", 1000), ("memory", 1 << 30))
     nodes = [Node(f"n{number}", room) for number in range(400)]

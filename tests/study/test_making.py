@@ -87,6 +87,7 @@ def test_a_killed_study_goes_on_where_it_was(
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_pairs_of_equal_servers_tell_what_a_gate_is_worth(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "study.toml").write_text(PAIRS)
     assert main(["study", str(tmp_path), "--out", str(tmp_path / "out"), "--json"]) == ExitCode.OK

@@ -182,6 +182,7 @@ def test_a_watch_reports_every_put_once(address: str) -> None:
 
 
 @pytest.mark.parametrize("arrival", ["constant", "poisson", "ramp", "steps"])
+@pytest.mark.long
 def test_open_loops_offer_what_they_are_told(address: str, arrival: str) -> None:
     rates = {"constant": (200.0,), "poisson": (200.0,), "ramp": (100.0, 300.0), "steps": (100.0, 300.0)}[arrival]
     phase = Phase("measure", duration_s=2.0, arrival=arrival, rates_ops_s=rates)

@@ -84,6 +84,7 @@ def test_a_whole_cluster_told_to_end(tmp_path: Path, number: int, code: int) -> 
 
 
 @pytest.mark.parametrize("members", [1, 3])
+@pytest.mark.long
 def test_whoever_still_compiles_ends_at_once(tmp_path: Path, members: int) -> None:
     """No process is left, no folder of a rehearsal, and nothing half-written among the kernels."""
     cache, temporary = tmp_path / "cache", tmp_path / "temporary"
