@@ -4,7 +4,7 @@ import os
 
 
 def is_set(name: str) -> bool:
-    """Whether a variable of numba's has a number other than 0."""
+    """Whether an environment variable holds a number other than 0."""
     try:
         return int(os.environ.get(name, "0")) != 0
     except ValueError:
@@ -14,3 +14,4 @@ def is_set(name: str) -> bool:
 JIT_ENABLED = not is_set("NUMBA_DISABLE_JIT")
 BOUNDSCHECK = is_set("NUMBA_BOUNDSCHECK")
 """Whether compiled code checks indexes, and the primitives of ``rt.buffer`` theirs."""
+PERF_MAP = is_set("KVBENCH_PERF_MAP")
