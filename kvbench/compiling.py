@@ -101,6 +101,13 @@ def compile_control() -> None:
     compile_ahead(ahead.CONTROL)
 
 
+def compile_relay() -> None:
+    """The fast path of the relay that network faults use."""
+    from kvbench.targets.intercept import forwarding
+
+    compile_ahead(forwarding.KERNELS)
+
+
 def compile_null(protocol: str) -> None:
     """A null server: told to stop before it starts, it compiles and returns."""
     from kvbench.calibrate.null import network, process
@@ -123,6 +130,7 @@ GROUPS: dict[str, Callable[[], None]] = {
     "check": compile_check,
     "bare": compile_bare,
     "null-bare": lambda: compile_null("bare"),
+    "relay": compile_relay,
 }
 """The largest first, so that the others fit beside them; ``server`` and ``sim`` once what they call is there."""
 

@@ -20,10 +20,9 @@ from kvbench.targets.found import FoundServer
 from kvbench.targets.guard import guard
 from kvbench.targets.intercept import CLIENTS, DISK, MEMBERS
 from kvbench.targets.intercept.disk import DiskSupervisor
-from kvbench.targets.intercept.helper import Helper
-from kvbench.targets.intercept.links import CLIENT_NODE
+from kvbench.targets.intercept.links import CLIENT_NODE, Route
 from kvbench.targets.intercept.relay import Relay
-from kvbench.targets.intercept.relay_loop import Route
+from kvbench.targets.intercept.sidecar import Sidecar
 from kvbench.targets.local_tls import LocalTls
 from kvbench.targets.ports import LOOPBACK, free_ports, require_free
 from kvbench.targets.process import STOP_PATIENCE_FRESH_S, STOP_PATIENCE_S, ServerProcess, tail_of
@@ -137,7 +136,7 @@ class LocalCluster(ABC):
                 self.spec = replace(self.spec, tls_ca=ca, tls_cert=cert, tls_key=key)
                 self.tls = self.spec.credentials.ssl_context()
             if self.spec.intercept & {MEMBERS, CLIENTS}:
-                self.relay = Relay(self.spec.cpus)
+                self.relay = Relay(self.spec.cpus, progress)
             if DISK in self.spec.intercept:
                 self.disks = DiskSupervisor(self.spec.cpus)
             for attempt in range(1, START_ATTEMPTS + 1):
@@ -188,7 +187,7 @@ class LocalCluster(ABC):
         return [plan.index for plan in self._plans]
 
     @property
-    def helpers(self) -> list[Helper]:
+    def helpers(self) -> list[Sidecar]:
         """The helper processes that run beside the members."""
         return [helper for helper in (self.relay, self.disks) if helper is not None]
 

@@ -10,7 +10,7 @@ from kvbench.targets.cluster import MemberPlan
 from kvbench.targets.etcd import EtcdApiCluster, is_leader
 from kvbench.targets.found import FoundServer
 from kvbench.targets.intercept import MEMBERS
-from kvbench.targets.intercept.relay_loop import Route
+from kvbench.targets.intercept.links import Route
 from kvbench.targets.ports import LOOPBACK
 from kvbench.targets.process import tail_of
 from kvbench.targets.running import TargetError

@@ -28,7 +28,7 @@ from kvbench.targets.cluster import LocalCluster, MemberPlan
 from kvbench.targets.commands import ask
 from kvbench.targets.found import FoundServer
 from kvbench.targets.intercept import MEMBERS
-from kvbench.targets.intercept.relay_loop import Route
+from kvbench.targets.intercept.links import Route
 from kvbench.targets.ports import LOOPBACK
 from kvbench.targets.running import Member, TargetError
 from kvbench.targets.spec import TargetSpec

@@ -14,7 +14,7 @@ from kvbench.measure import machine
 from kvbench.ops.kinds import Kind
 from kvbench.store_kinds import store_kind
 from kvbench.targets.cluster import LocalCluster
-from kvbench.targets.intercept.helper import Helper
+from kvbench.targets.intercept.sidecar import Sidecar
 from kvbench.targets.spec import TargetSpec
 
 REQUESTS, CONNECTIONS, WATCHES, RANGES = "requests", "connections", "watches", "ranges"
@@ -127,7 +127,7 @@ class Flood(Action):
         cluster, for_s = injection.cluster, injection.undo_at - time.monotonic()
         addresses = [cluster.members[member].address for member in injection.members]
         before = peak = _largest_rss(cluster)
-        with closing(Helper("flood", "kvbench.faults.flooder")) as flooder:
+        with closing(Sidecar("flood", "kvbench.faults.flooder")) as flooder:
             flooder.call(
                 "start", of=self.of, count=self.size, number=injection.number, kind=cluster.spec.kind,
                 addresses=addresses, login=asdict(cluster.spec.credentials),

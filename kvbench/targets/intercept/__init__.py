@@ -1,4 +1,4 @@
-"""Helper processes between a local cluster and its network and disks, through which faults act without root."""
+"""Sidecar processes between a local cluster and its network and disks, through which faults act without root."""
 
 MEMBERS, CLIENTS, DISK = "members", "clients", "disk"
 INTERCEPTS = (MEMBERS, CLIENTS, DISK)

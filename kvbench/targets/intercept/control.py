@@ -1,4 +1,4 @@
-"""The control socket between kvbench and a helper process: one JSON message per datagram, with descriptors."""
+"""The control socket between kvbench and a sidecar process: one JSON message per datagram, with descriptors."""
 
 import json
 import resource
@@ -24,13 +24,13 @@ def receive(channel: socket.socket) -> tuple[Any, list[int]]:
 
 
 def attach() -> socket.socket:
-    """In a helper: lift the soft limit on open files, and return the control socket, which is standard input."""
+    """In a sidecar: lift the soft limit on open files, and return the control socket, which is standard input."""
     _, limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     return socket.socket(fileno=sys.stdin.fileno())
 
 
 def serve_one(channel: socket.socket, handler: object) -> None:
-    """In a helper: call the method of ``handler`` that the next message names, and reply with its result."""
+    """In a sidecar: call the method of ``handler`` that the next message names, and reply with its result."""
     (method, arguments), descriptors = receive(channel)
     send(channel, getattr(handler, method)(*descriptors, **arguments))

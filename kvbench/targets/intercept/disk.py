@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from kvbench.targets.intercept import disk_loop, seccomp
-from kvbench.targets.intercept.helper import Helper
+from kvbench.targets.intercept.sidecar import Sidecar
 
 Process = TypeVar("Process")
 
@@ -19,7 +19,7 @@ def why_not_supervised() -> str:
     )
 
 
-class DiskSupervisor(Helper):
+class DiskSupervisor(Sidecar):
     """Its methods raise TargetError when the process is gone."""
 
     def __init__(self, cpus: Sequence[int] = ()) -> None:

@@ -18,6 +18,20 @@ Pair = tuple[int, int]
 """(from, to)."""
 
 
+class Route(NamedTuple):
+    """Where the connections to one of the relay's ports go."""
+
+    caller: int | None
+    """The node that uses this port; None: it is looked up for each connection."""
+    callee: int
+    port: int
+    """The callee's real port."""
+    retry_s: float = 0.0
+    """How long to keep dialing a port that refuses. The caller cannot do so itself: the relay has accepted already."""
+    rewrite: tuple[str, str] | None = None
+    """Text to replace in the caller's first message."""
+
+
 class Impairment(NamedTuple):
     """What is wrong with a link. The default is a healthy one."""
 

@@ -4,19 +4,23 @@ import socket
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 
-from kvbench.targets.intercept import relay_loop
-from kvbench.targets.intercept.helper import Helper
-from kvbench.targets.intercept.links import Impairment, Pair, combined
-from kvbench.targets.intercept.relay_loop import Route
+from kvbench.targets.cache import Progress, silent
+from kvbench.targets.intercept.links import Impairment, Pair, Route, combined
+from kvbench.targets.intercept.sidecar import Sidecar
 from kvbench.targets.ports import LOOPBACK
 
 BACKLOG = 4096
 
 
-class Relay(Helper):
+class Relay(Sidecar):
     """Its methods raise TargetError when the process is gone."""
 
-    def __init__(self, cpus: Sequence[int] = ()) -> None:
+    def __init__(self, cpus: Sequence[int] = (), progress: Progress = silent) -> None:
+        # Imported here so that clusters without a relay do not load LLVM.
+        from kvbench.jit.ahead import compile_ahead
+        from kvbench.targets.intercept import forwarding, relay_loop
+
+        compile_ahead([forwarding.KERNELS], progress)
         super().__init__("relay", relay_loop.__name__, cpus)
         self._listeners: dict[tuple[int | None, int], socket.socket] = {}
         self._routes: set[Route] = set()

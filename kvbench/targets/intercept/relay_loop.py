@@ -1,7 +1,7 @@
 """The relay process: forwards TCP connections on loopback, and holds, resets, delays or throttles them on request.
 
-No byte of an open connection is ever dropped. The loop is plain Python because a chunk on a healthy link takes one
-recv and one send, and those system calls are most of its cost.
+No byte of an open connection is ever dropped. Healthy links are served by the kernel in ``forwarding``; this
+module is the slow path for everything else.
 """
 
 import heapq
@@ -16,29 +16,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from kvbench.targets.intercept import control
 from kvbench.targets.intercept.callers import caller_of
-from kvbench.targets.intercept.links import CHUNK_BYTES, HEALTHY, Impairment, Link, Pair
+from kvbench.targets.intercept.forwarding import EVENTS_MAX, NO_SOCKET, Forwarder
+from kvbench.targets.intercept.links import HEALTHY, Impairment, Link, Pair, Route
 
 RETRY_S = 0.02
 _END = b""
 """In a queue: the source has shut down its side."""
-
-
-class Route(NamedTuple):
-    """Where the connections to one of the relay's ports go."""
-
-    caller: int | None
-    """The node that uses this port; None: it is looked up for each connection."""
-    callee: int
-    port: int
-    """The callee's real port."""
-    retry_s: float = 0.0
-    """How long to keep dialing a port that refuses. The caller cannot do so itself: the relay has accepted already."""
-    rewrite: tuple[str, str] | None = None
-    """Text to replace in the caller's first message."""
 
 
 @dataclass(eq=False, slots=True)
@@ -53,8 +40,6 @@ class Pipe:
     queue: deque[tuple[float, bytes]] = field(default_factory=deque)
     """Chunks in flight, with their arrival times."""
     queued_bytes: int = 0
-    is_direct: bool = False
-    """Whether chunks may bypass the queue."""
     is_blocked: bool = False
     """Whether the sink's buffer is full."""
     has_timer: bool = False
@@ -80,6 +65,7 @@ class RelayLoop:
 
     def __init__(self, channel: socket.socket) -> None:
         self._epoll = select.epoll()
+        self._forwarder = Forwarder(self._epoll)
         self._pipes: dict[int, Pipe] = {}
         """By the descriptor of their source."""
         self._handlers: dict[int, Callable[[], None]] = {}
@@ -119,17 +105,16 @@ class RelayLoop:
 
     def run(self) -> None:
         """Serve until the control socket closes, which raises ConnectionError."""
-        poll, pipes, readable = self._epoll.poll, self._pipes, select.EPOLLIN
         while True:
-            if self._timers:
-                self._wait_for_timers()
+            source, unsent = self._forwarder.run(self._timers[0][0] if self._timers else None)
+            if unsent:
+                self._enqueue(self._pipes[source], unsent)
+            self._run_due_timers()
             handlers = []
-            for descriptor, events in poll(0 if self._timers else -1, 64):
-                pipe = pipes.get(descriptor)
+            for descriptor, _ in self._epoll.poll(0, EVENTS_MAX):
+                pipe = self._pipes.get(descriptor)
                 if pipe is None:
                     handlers.append((descriptor, self._handlers.get(descriptor)))
-                elif pipe.is_direct and events == readable:
-                    self._forward(pipe)
                 else:
                     self._flush(pipe.reverse)
                     self._read(pipe)
@@ -139,19 +124,6 @@ class RelayLoop:
                     handler()
 
     # -- moving bytes ---------------------------------------------------------------------------------------------
-
-    def _forward(self, pipe: Pipe) -> None:
-        """The fast path."""
-        data, sent = b"", 0
-        try:
-            data = pipe.source.recv(CHUNK_BYTES)
-            sent = pipe.sink.send(data)
-        except OSError:
-            pass  # The slow path runs into the same condition, and handles it.
-        if not data:
-            self._read(pipe)
-        elif sent < len(data):
-            self._enqueue(pipe, data[sent:])
 
     def _read(self, pipe: Pipe) -> None:
         if not pipe.events & select.EPOLLIN:
@@ -216,7 +188,8 @@ class RelayLoop:
     def _update_events(self, pipe: Pipe) -> None:
         link = pipe.link
         is_paused = pipe.at_end or pipe.is_blocked or link.impairment.held or pipe.queued_bytes >= link.window_bytes
-        pipe.is_direct = link.impairment == HEALTHY and not (is_paused or pipe.queue or pipe.rewrite)
+        is_direct = link.impairment == HEALTHY and not (is_paused or pipe.queue or pipe.rewrite)
+        self._forwarder.set_sink(pipe.source.fileno(), pipe.sink.fileno() if is_direct else NO_SOCKET)
         events = (0 if is_paused else select.EPOLLIN) | (select.EPOLLOUT if pipe.reverse.is_blocked else 0)
         if events != pipe.events:
             # An empty mask is not enough: epoll always reports a hang-up.
@@ -283,6 +256,7 @@ class RelayLoop:
 
     def _close(self, pipe: Pipe, reset: bool = False) -> None:
         for each in (pipe, pipe.reverse):
+            self._forwarder.set_sink(each.source.fileno(), NO_SOCKET)
             if self._pipes.pop(each.source.fileno(), None) is not None and reset:
                 _reset(each.source)
             each.source.close()
@@ -301,10 +275,7 @@ class RelayLoop:
     def _call_at(self, due: float, callback: Callable[[], None]) -> None:
         heapq.heappush(self._timers, (due, next(self._timer_numbers), callback))
 
-    def _wait_for_timers(self) -> None:
-        """Wait for an event or the next timer, and run the timers that are due."""
-        # epoll rounds a timeout up to milliseconds; select does not.
-        select.select([self._epoll], [], [], max(0.0, self._timers[0][0] - time.monotonic()))
+    def _run_due_timers(self) -> None:
         now = time.monotonic()
         while self._timers and self._timers[0][0] <= now:
             heapq.heappop(self._timers)[2]()

@@ -11,9 +11,8 @@ from contextlib import ExitStack, closing
 import pytest
 
 from kvbench.targets.intercept.callers import inode_by_netlink, inode_by_proc
-from kvbench.targets.intercept.links import HEALTHY, Impairment, Link, combined
+from kvbench.targets.intercept.links import HEALTHY, Impairment, Link, Route, combined
 from kvbench.targets.intercept.relay import Relay
-from kvbench.targets.intercept.relay_loop import Route
 from kvbench.targets.ports import LOOPBACK
 from kvbench.targets.running import TargetError
 
@@ -142,3 +141,17 @@ def test_a_relay_that_is_gone_is_named(network: Network) -> None:
 def test_chunks_queue_behind_a_bandwidth_limit_and_delays_add_up() -> None:
     link = Link(combined([Impairment(delay_s=1, bytes_per_s=100), Impairment(delay_s=2, bytes_per_s=500), HEALTHY]))
     assert [link.transmit(200, now, random.Random(1)) for now in (10, 10, 20)] == [15, 17, 25]
+
+
+def test_a_delayed_chunk_arrives_while_a_healthy_link_keeps_the_fast_path_busy(network: Network) -> None:
+    client, server = network.dial(), network.accept()
+    with network.relay.impaired([THERE], Impairment(delay_s=0.05)):
+        client.sendall(b"late")
+        for _ in range(1_000_000):
+            server.sendall(b"x")
+            assert client.recv(1) == b"x"
+            if select.select([server], [], [], 0)[0]:
+                break
+        else:
+            pytest.fail("the timer never interrupted the fast path")
+        assert server.recv(4) == b"late"

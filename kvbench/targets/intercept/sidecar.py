@@ -1,7 +1,7 @@
-"""A helper process, as kvbench sees it.
+"""A process that runs beside a cluster and is controlled over a socket: the relay, the disk supervisor or a flood.
 
-Helpers are processes rather than threads because waiting for the GIL would add milliseconds to a sync or a message.
-A helper exits when its control socket closes, so it cannot outlive kvbench.
+Sidecars are processes rather than threads because waiting for the GIL would add milliseconds to a sync or a message.
+A sidecar exits when its control socket closes, so it cannot outlive kvbench.
 """
 
 import socket
@@ -18,7 +18,7 @@ from kvbench.targets.running import TargetError
 REPLY_TIMEOUT_S = 30.0
 
 
-class Helper:
+class Sidecar:
     """Runs a module as a process, pinned to ``cpus`` if any are given. Any thread may call it."""
 
     def __init__(self, name: str, module: str, cpus: Sequence[int] = ()) -> None:
