@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
-from itertools import accumulate
+from itertools import accumulate, cycle
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +25,7 @@ from kvbench.config.manifest import (
     toleration,
 )
 from kvbench.config.pods_events import JOIN, KILL, Event, read_events
+from kvbench.config.pods_memory import require_memory, scheduling_bytes
 from kvbench.config.quantities import amount
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Key, Table
@@ -35,10 +36,11 @@ from kvbench.load.plan import Phase
 from kvbench.rt.rng import mix
 from kvbench.sched.columns import Options
 from kvbench.sched.labels import full_name
+from kvbench.sched.limits import NODES_MAX, PODS_MAX
 from kvbench.sched.matching import all_hold
 from kvbench.sched.objects import HOSTNAME, ZONE, Budget, Labels, Node, Pod, Requirement, Resources, Spread
 from kvbench.sched.replay import Replay
-from kvbench.sched.state import NODES_MAX, Engine
+from kvbench.sched.state import Engine
 from kvbench.sched.steps import Arrive, SetNodes, Step
 
 COMMON = ("cpu", "memory", "ephemeral-storage")
@@ -190,18 +192,20 @@ def load_pods(name: str, settings: Sequence[str] = ()) -> PodsWorkload:
         document.override(setting)
     top = Table(document, (), document.values, TOP).checked()
     node_tables = top.tables("nodes", keys.NODES)
-    nodes = [node for table in node_tables for node in read_nodes(table)]
     tables = top.tables("pods", keys.PODS)
-    check_totals(top, nodes, tables)
+    check_totals(top, node_tables, tables)
+    nodes = [node for table in node_tables for node in read_nodes(table)]
+    check_names(top, nodes)
     specs: dict[Pod, int] = {}
     scheduler = top.table("scheduler", keys.SCHEDULER)
     options = read_options(scheduler)
     top.tables("namespaces", keys.NAMESPACES)
-    spec_of = [
-        specs.setdefault(pod, len(specs))
+    runs = [
+        (specs.setdefault(pod, len(specs)), count)
         for group, table in enumerate(tables)
-        for pod in read_pods(table, group, options, nodes)
+        for pod, count in read_pods(table, group, options, nodes)
     ]
+    spec_of = np.repeat(*np.array(runs, np.int64).T)
     counts = np.bincount(spec_of, minlength=len(specs)).tolist()
     number_of = dict(zip(specs, counts, strict=True))
     budgets = tuple(read_budget(table, number_of) for table in top.tables("disruptionBudgets", keys.BUDGETS))
@@ -216,7 +220,7 @@ def load_pods(name: str, settings: Sequence[str] = ()) -> PodsWorkload:
         description=top.text("description").strip(),
         nodes=tuple(nodes),
         specs=tuple(specs),
-        spec_of=np.array(spec_of, np.int64),
+        spec_of=spec_of,
         wave=np.repeat([table.integer("wave") for table in tables], [table.integer("count") for table in tables]),
         groups=tuple((table.text("name"), table.integer("count")) for table in tables),
         options=options,
@@ -280,17 +284,27 @@ def default_spreads(selected: Labels, is_zoned: bool) -> tuple[Spread, ...]:
     return (over_nodes, Spread(ZONE, selector, 5, required=False)) if is_zoned else (over_nodes,)
 
 
-def check_totals(top: Table, nodes: Sequence[Node], pods: Sequence[Table]) -> None:
-    """Refuse a file without nodes or pods, with too many of them, or with two of a name."""
+def check_totals(top: Table, nodes: Sequence[Table], pods: Sequence[Table]) -> None:
+    """Refuse a file without nodes or pods, or with too many, before any are built."""
     if not nodes:
         raise ConfigError(f"{top.document.shown}: there is no [[nodes]] table, so there is nowhere to place pods")
     if not pods:
         raise ConfigError(f"{top.document.shown}: there is no [[pods]] table, so there is nothing to place")
-    if len(nodes) > NODES_MAX:
-        top.fail("nodes", f"are {len(nodes):,}; at most {NODES_MAX:,} go")
-    total = sum(table.integer("count") for table in pods)
-    if total > keys.PODS_MAX:
-        top.fail("pods", f"are {total:,}; at most {keys.PODS_MAX:,} go")
+    node_count, pod_count = (sum(table.integer("count") for table in tables) for tables in (nodes, pods))
+    for key, count, limit in (("nodes", node_count, NODES_MAX), ("pods", pod_count, PODS_MAX)):
+        if count > limit:
+            top.fail(key, f"add up to {count:,}; the limit is {limit:,}")
+    specs = sum(table.integer("count") if has_random_requests(table) else 1 for table in pods)
+    require_memory(top.document.shown, node_count, pod_count, scheduling_bytes(node_count, pod_count, specs))
+
+
+def has_random_requests(table: Table) -> bool:
+    """Whether each pod of a table draws its own requests from a range."""
+    return any(isinstance(value, dict) for value in table.table("requests", {}).values.values())
+
+
+def check_names(top: Table, nodes: Sequence[Node]) -> None:
+    """Refuse two nodes with the same name."""
     seen: set[str] = set()
     for node in nodes:
         if node.name in seen:
@@ -330,18 +344,13 @@ def read_nodes(table: Table) -> Iterator[Node]:
             dealt.fail(key, "has no value to deal")
     images = tuple(sorted((full_name(image), size) for image, size in amounts(table, "images")))
     taints = tuple(map(taint, table.tables("taints", keys.TAINT)))
-    for position in range(count):
-        own = {HOSTNAME: numbered(name, position, count)}
-        own |= {key: values[position % len(values)] for key, values in choices.items()}
-        yield Node(
-            name=numbered(name, position, count),
-            resources=allocatable,
-            pods_max=table.integer("pods"),
-            labels=tuple(sorted(own.items())),
-            taints=taints,
-            images=images,
-            unschedulable=table.flag("unschedulable"),
-        )
+    pods_max, unschedulable = table.integer("pods"), table.flag("unschedulable")
+    names = [numbered(name, position, count) for position in range(count)]
+    columns = [
+        cycle([(key, value) for value in values]) for key, values in sorted({HOSTNAME: names, **choices}.items())
+    ]
+    for node_name, own in zip(names, zip(*columns, strict=True), strict=False):
+        yield Node(node_name, allocatable, pods_max, own, taints, images, unschedulable)
 
 
 def amounts(table: Table, key: str) -> Resources:
@@ -372,8 +381,8 @@ def check_resources(table: Table) -> None:
             table.fail(name, f'is no resource{said}; others have a domain, as in "nvidia.com/gpu"')
 
 
-def read_pods(table: Table, group: int, options: Options, nodes: Sequence[Node]) -> Iterator[Pod]:
-    """The pods that one table means, one by one."""
+def read_pods(table: Table, group: int, options: Options, nodes: Sequence[Node]) -> Iterator[tuple[Pod, int]]:
+    """The pods of one table in order, each with the number of times it repeats."""
     pod, count = read_pod(table), table.integer("count")
     if table.flag("selected") and not pod.spreads:
         pod = replace(pod, spreads=spread_by_default(table, pod.labels, nodes))
@@ -386,16 +395,15 @@ def read_pods(table: Table, group: int, options: Options, nodes: Sequence[Node])
             drawn[name] = bounds(requests, name)
         else:
             fixed[name] = one_amount(requests, name, name, value)
-    same = replace(pod, requests=tuple(sorted(fixed.items())))
+    if not drawn:
+        yield replace(pod, requests=tuple(sorted(fixed.items()))), count
+        return
     for position in range(count):
-        if not drawn:
-            yield same
-            continue
         chosen = {
             name: least + (mix(options.seed + group, position * len(drawn) + place) & SPREAD_BITS) % (most - least + 1)
             for place, (name, (least, most)) in enumerate(drawn.items())
         }
-        yield replace(pod, requests=tuple(sorted((fixed | chosen).items())))
+        yield replace(pod, requests=tuple(sorted((fixed | chosen).items()))), 1
 
 
 def bounds(table: Table, resource: str) -> tuple[int, int]:

@@ -11,13 +11,14 @@ import numpy.typing as npt
 
 from kvbench.config.csv_source import Row, RowError, read_csv
 from kvbench.config.file_kinds import is_kubernetes_file
-from kvbench.config.pods_keys import PODS_MAX
+from kvbench.config.pods_keys import IMPORTED_PODS_MAX
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Key, KeyTable, Table
 from kvbench.config.workload_files import WORKLOADS_FOLDER, find_workload
 from kvbench.sched.gpus import GPUS_MAX, WHOLE, GpuNode, GpuPod, Policy
+from kvbench.sched.limits import NODES_MAX
 from kvbench.sched.objects import HOSTNAME, Node, Pod, Requirement
-from kvbench.sched.state import MEMORY_MAX, NODES_MAX
+from kvbench.sched.state import MEMORY_MAX
 
 SOURCE = "github.com/hkust-adsl/kubernetes-scheduler-simulator (data/csv)"
 GPU_MODEL = "nvidia.com/gpu.product"
@@ -131,8 +132,8 @@ def read_trace(workload: TraceWorkload) -> Trace:
     pods = rows.read(pods_file, POD_COLUMNS, PodReader(models))
     if not pods:
         raise ConfigError(f"{pods_file}: has no pod, so there is nothing to place")
-    if len(pods) > PODS_MAX:
-        raise ConfigError(f"{pods_file}: has {len(pods):,} pods; at most {PODS_MAX:,} go")
+    if len(pods) > IMPORTED_PODS_MAX:
+        raise ConfigError(f"{pods_file}: has {len(pods):,} pods; at most {IMPORTED_PODS_MAX:,} go")
     pods.sort(key=lambda pod: pod[0])
     specs: dict[GpuPod, int] = {}
     spec_of = np.array([specs.setdefault(pod, len(specs)) for _, _, pod in pods], np.int64)

@@ -9,7 +9,7 @@ WORKLOADS_FOLDER = Path(__file__).parent.parent / "_workloads"
 """kvbench's own workloads: in a checkout a link to the folder beside the package, in a wheel the files themselves."""
 
 
-PODS_PREFIXES = ("pods-", "k8s-", "nodes-")
+PODS_PREFIXES = ("heartbeats-", "pods-", "k8s-", "nodes-")
 """Names of the workloads that place pods on nodes; ``config.pods`` reads them."""
 
 

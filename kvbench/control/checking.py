@@ -9,6 +9,7 @@ from kvbench.control.manifests import node_text, shared_text
 
 CHECKED_MAX = 50_000
 """Pods that are judged after a run: that takes seconds."""
+CHECKED_NODES_MAX = 100_000
 
 
 class Bound(NamedTuple):
@@ -19,6 +20,11 @@ class Bound(NamedTuple):
     spec: int
     """Which of the workload's it is."""
     node: str
+
+
+def is_too_large(workload: PodsWorkload) -> bool:
+    """Whether checking the placements after a run would take too long."""
+    return len(workload.spec_of) > CHECKED_MAX or len(workload.nodes) > CHECKED_NODES_MAX
 
 
 def judge_bound(workload: PodsWorkload, pods: Iterable[Bound]) -> tuple[int, list[str]]:

@@ -12,6 +12,9 @@ from kvbench.sched.reasons import explain
 from kvbench.sched.state import Engine
 from kvbench.sched.use import quartiles
 
+SAMPLED_ABOVE, SAMPLE_STEP = 100_000, 101
+"""With more nodes than this, the quartiles of each second come from a sample. A prime step reaches every zone."""
+
 
 def figures(shares: Sequence[Share], retired: Sequence[Share]) -> dict[str, Any]:
     """Sums over all threads, those of schedulers that were killed included."""
@@ -85,11 +88,13 @@ def at_this_moment(shares: Sequence[Share], retired: Sequence[Share]) -> dict[st
     # Pods in place of lost ones are bound, too, but do not count as created.
     without_node = created - bound + int(lead.incidents["bound"].sum()) + missing
     nodes = len(lead.kubelets)
-    rooms = np.maximum(state.nodes.allocatable[: 2 * nodes], 1).reshape(2, nodes)
-    requested = lead.used.reshape(nodes, -1)[:, :2].T / rooms
-    alive = np.isin(lead.kubelets["state"], (plane_records.HERE, plane_records.DRAINED))
+    step = SAMPLE_STEP if nodes > SAMPLED_ABOVE else 1
+    kubelets = lead.kubelets[::step]
+    rooms = np.maximum(state.nodes.allocatable[: 2 * nodes].reshape(2, nodes)[:, ::step], 1)
+    requested = lead.used.reshape(nodes, -1)[::step, :2].T / rooms
+    alive = np.isin(kubelets["state"], (plane_records.HERE, plane_records.DRAINED))
     alive = alive if alive.any() else ~alive
-    columns = {"cpu": requested[0], "memory": requested[1], "pods": lead.kubelets["pods"]}
+    columns = {"cpu": requested[0], "memory": requested[1], "pods": kubelets["pods"]}
     return {
         "created": created,
         "bound": bound,

@@ -2,10 +2,12 @@
 
 import json
 from collections.abc import Iterable
+from functools import lru_cache
+from json.encoder import encode_basestring_ascii as quoted
 from typing import Any
 
 from kvbench.control.plane import nodes
-from kvbench.sched.objects import NAME_FIELD, Node, Pod, PodTerm, Requirement, Requirements, Resources
+from kvbench.sched.objects import NAME_FIELD, Node, Pod, PodTerm, Requirement, Requirements, Resources, Taint
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -129,13 +131,22 @@ def weighted(terms: Iterable[PodTerm]) -> list[Content]:
     return [{"weight": abs(term.weight), "podAffinityTerm": pod_term(term)} for term in terms]
 
 
+@lru_cache(maxsize=256)
+def node_head(
+    resources: Resources, pods: int, taints: tuple[Taint, ...], images: Resources, unschedulable: bool
+) -> str:
+    """A node's ``spec`` and ``status``, which most nodes share."""
+    listed = [filled({"key": each.key, "value": each.value, "effect": each.effect}) for each in taints]
+    status = {
+        "allocatable": {**amounts(resources), "pods": str(pods)},
+        "images": [{"names": [name], "sizeBytes": size} for name, size in images],
+    }
+    spec = (nodes.OPENING + nodes.changing(unschedulable)).decode() + compact(listed)[1:] + "}"
+    return f'{spec},"status":{compact(status)}'
+
+
 def node_text(node: Node) -> bytes:
     """A node's object up to the letters that fill it up; two braces close it behind them."""
-    taints = [filled({"key": each.key, "value": each.value, "effect": each.effect}) for each in node.taints]
-    status = {
-        "allocatable": {**amounts(node.resources), "pods": str(node.pods_max)},
-        "images": [{"names": [name], "sizeBytes": size} for name, size in node.images],
-    }
-    spec = (nodes.OPENING + nodes.changing(node.unschedulable)).decode() + compact(taints)[1:] + "}"
-    metadata = f'"name":{json.dumps(node.name)},"labels":{compact(dict(node.labels))}'
-    return f'{spec},"status":{compact(status)},"metadata":{{{metadata},"filler":"'.encode()
+    head = node_head(node.resources, node.pods_max, node.taints, node.images, node.unschedulable)
+    labels = ",".join([f"{quoted(key)}:{quoted(value)}" for key, value in node.labels])
+    return f'{head},"metadata":{{"name":{quoted(node.name)},"labels":{{{labels}}},"filler":"'.encode()

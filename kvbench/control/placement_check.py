@@ -5,7 +5,7 @@ from typing import Any
 
 from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.config.pods import PodsWorkload
-from kvbench.control.checking import CHECKED_MAX
+from kvbench.control.checking import is_too_large
 from kvbench.control.claims import Ledger
 from kvbench.control.following import Following, judge_versions
 from kvbench.control.history import Followed
@@ -65,7 +65,7 @@ class PlacementCheck:
     def _look(self) -> int:
         """Read all pods back and have them judged, unless there are very many. Returns how many were."""
         workload = self._workload
-        if len(workload.spec_of) > CHECKED_MAX:
+        if is_too_large(workload):
             return 0
         alone = workload.schedulers == 1
         disturbed = workload.kills_schedulers or workload.changes_nodes

@@ -10,6 +10,7 @@ from kvbench.config.pods import PodsWorkload
 from kvbench.control.api.api_records import READ_KEY_BYTES, Api, new_api
 from kvbench.control.manifests import node_text, shared_text
 from kvbench.control.plane import kubelets, objects
+from kvbench.control.plane.node_names import hash_names
 from kvbench.control.plane.nodes import NODES
 from kvbench.control.plane.plane_records import (
     ABSENT,
@@ -109,6 +110,8 @@ def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, commo
         specs[place]["level"] = priorities.index(-workload.specs[place].priority)
     groups = new_groups(workload, texts)
     kubelet = new_kubelets(workload, nodes, texts)
+    content, name_hashes = np.frombuffer(texts.content, np.uint8), np.zeros(len(nodes), np.int64)
+    hash_names(kubelet, content, name_hashes)
     key_room = -(-max(longest_key(workload), 64 + int(kubelet["name_bytes"].max())) // 8) * 8
     object_bytes = max(store.object_bytes, head_bytes + max(map(len, shared)) + objects.TAIL_BYTES + key_room)
     buffer_bytes = key_room + -(-max(object_bytes, kubelets.EVENT_BYTES) // 8) * 8
@@ -156,13 +159,13 @@ def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, commo
         spec_of=workload.spec_of.astype(np.int32),
         # Without the end of the line.
         spec_index=objects.new_index([hash_text(text[:-1]) for text in shared]),
-        node_index=objects.new_index([hash_text(node.name.encode()) for node in nodes]),
+        node_index=objects.new_index(name_hashes.tolist()),
         kubelets=kubelet,
         used=np.zeros(len(nodes) * resources, np.int64),
-        texts=np.frombuffer(texts.content, np.uint8).copy(),
+        texts=content,
         filler=objects.filler(max(buffer_bytes, node_bytes), workload.options.seed),
         refusals=np.zeros(resources + 2, np.int64),
-        steps=timetable(workload.events, workload.nodes, places_of(workload, nodes)),
+        steps=timetable(workload.events, workload.nodes, places_of(workload, nodes) if workload.events else {}),
         incidents=new_table(Incident, max(len(workload.events), 1)),
         replacements=new_table(Replacement, entries),
         scratch=np.zeros(64, np.uint8),
@@ -190,13 +193,12 @@ def new_kubelets(workload: PodsWorkload, nodes: Sequence[Node], texts: Texts) ->
     """A kubelet for each node. Adds the nodes' names and objects to ``texts``."""
     table = new_table(Kubelet, len(nodes))
     joining = {workload.nodes[place].name for place in workload.joining}
-    for kubelet, node in zip(table, nodes, strict=True):
-        name, content = node.name.encode(), node_text(node)
-        kubelet["name_at"], kubelet["name_bytes"] = texts.add(name), len(name)
-        kubelet["object_at"], kubelet["object_bytes"] = texts.add(content), len(content)
-        kubelet["tainted"] = bool(node.taints)
-        if node.name in joining:
-            kubelet["state"], kubelet["closed"] = ABSENT, 1
+    for field, contents in (("name", (node.name.encode() for node in nodes)), ("object", map(node_text, nodes))):
+        starts = np.fromiter(map(texts.add, contents), np.int64, len(nodes))
+        table[f"{field}_at"], table[f"{field}_bytes"] = starts, np.diff(starts, append=len(texts.content))
+    table["tainted"] = [bool(node.taints) for node in nodes]
+    absent = [place for place, node in enumerate(nodes) if node.name in joining]
+    table["state"][absent], table["closed"][absent] = ABSENT, 1
     return table
 
 

@@ -16,6 +16,7 @@ from kvbench.load.plan import Plan
 from kvbench.load.shares import watch_connections
 from kvbench.measure import machine
 from kvbench.ops.kinds import Kind
+from kvbench.run import pods_memory
 from kvbench.run.rehearsal import check_snapshot
 from kvbench.run.request import ExitCode, RunFailure, RunRequest, Target
 from kvbench.store_kinds import STORE_KINDS
@@ -70,6 +71,9 @@ def check_all(request: RunRequest, progress: Progress = silent) -> list[str]:
     """Refuse what cannot work: ConfigError, TargetError or RunFailure. Returns warnings. Builds servers, if asked."""
     check_runnable(request, progress)
     check_snapshot(request)
+    if request.workload.placing is not None:
+        for line in pods_memory.estimates(request.workload.placing, request.targets):
+            progress(line)
     check_folder(request.out)
     return check_disk(request) + check_memory(request)
 

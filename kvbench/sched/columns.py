@@ -8,14 +8,14 @@ import numpy as np
 
 from kvbench.jit.records import Numbers, new_table
 from kvbench.sched.kept import CHANGED, SLOTS, tiles
-from kvbench.sched.labels import NodeLabels
+from kvbench.sched.labels import Kinds, NodeLabels
+from kvbench.sched.limits import NODES_MAX
 from kvbench.sched.matching import all_hold, pinned_names
 from kvbench.sched.objects import DEFAULT_CPU, DEFAULT_MEMORY, Budget, Node, Pod
 from kvbench.sched.placing import refresh_all
 from kvbench.sched.rules import PodIndex, Rules, rule_table, share_table
 from kvbench.sched.state import (
     MEMORY_MAX,
-    NODES_MAX,
     Budgets,
     Column,
     Engine,
@@ -104,7 +104,7 @@ def check_nodes(nodes: Sequence[Node]) -> None:
         raise ClusterError("there are no nodes to place pods on")
     if len(nodes) > NODES_MAX:
         raise ClusterError(f"there are {len(nodes):,} nodes; at most {NODES_MAX:,} go")
-    for node in nodes:
+    for node in {node.resources: node for node in reversed(nodes)}.values():
         amounts = dict(node.resources)
         for name in ("cpu", "memory"):
             if amounts.get(name, 0) <= 0:
@@ -198,10 +198,9 @@ def starts(lists: Sequence[Sequence[Any]]) -> Column:
 def new_nodes(nodes: Sequence[Node], resources: Sequence[str]) -> Nodes:
     """Empty nodes."""
     count = len(nodes)
-    allocatable = np.zeros((len(resources), count), np.int64)
-    for position, node in enumerate(nodes):
-        for name, amount in node.resources:
-            allocatable[resources.index(name), position] = amount
+    sizes = Kinds(node.resources for node in nodes)
+    amounts = [[dict(size).get(name, 0) for size in sizes.different] for name in resources]
+    allocatable = np.array(amounts, np.int64).take(sizes.code, axis=1)
     return Nodes(
         allocatable=allocatable.reshape(-1),
         requested=np.zeros(allocatable.size, np.int64),
@@ -337,7 +336,7 @@ def new_budgets(budgets: Sequence[Budget], specs: Sequence[Pod], pods: int) -> B
 def new_kept(nodes: int) -> Kept:
     """Nothing kept yet."""
     return Kept(
-        keys=np.full(SLOTS * nodes, -1, np.int32),
+        keys=np.zeros(SLOTS * nodes, np.int32),
         best=np.full(SLOTS * tiles(nodes), -1, np.int32),
         seen=np.full(SLOTS, -1, np.int64),
         scaled=np.zeros(2 * SLOTS, np.int64),

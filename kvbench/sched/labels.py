@@ -1,6 +1,7 @@
 """What nodes say of themselves, as columns: each different value is looked at once, however many nodes have it."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
+from functools import cached_property
 from typing import Any
 
 import numpy as np
@@ -55,8 +56,6 @@ class NodeLabels:
 
     def __init__(self, nodes: Sequence[Node]) -> None:
         self.nodes = nodes
-        self.names = {node.name: position for position, node in enumerate(nodes)}
-        self._all = [{**dict(node.labels), NAME_FIELD: node.name} for node in nodes]
         self._labels: dict[str, Kinds] = {}
         self._taints = Kinds((node.taints, node.unschedulable) for node in nodes)
         self._images = Kinds(node.images for node in nodes)
@@ -65,10 +64,17 @@ class NodeLabels:
             for image, _ in node.images:
                 self._holders[image] = self._holders.get(image, 0) + 1
 
+    @cached_property
+    def names(self) -> dict[str, int]:
+        """Each node's position, by name."""
+        return {node.name: position for position, node in enumerate(self.nodes)}
+
     def label(self, key: str) -> Kinds:
         """The values of one label, None where it is missing."""
         if key not in self._labels:
-            self._labels[key] = Kinds(labels.get(key) for labels in self._all)
+            self._labels[key] = Kinds(
+                node.name if key == NAME_FIELD else dict(node.labels).get(key) for node in self.nodes
+            )
         return self._labels[key]
 
     def having(self, keys: Iterable[str]) -> Column:

@@ -105,7 +105,7 @@ class Budget:
     least: int
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class Node:
     """A machine of the cluster. ``resources`` is what pods may use of it; ``images``: names and bytes."""
 

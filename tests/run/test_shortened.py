@@ -18,7 +18,8 @@ def test_only_what_goes_through_no_store_or_takes_minutes_is_left_out() -> None:
 
 @pytest.mark.parametrize("name", [each.name for each in WORKLOADS])
 def test_a_short_workload_does_the_same(name: str) -> None:
-    whole, short = load_for_run(name), load_shortened(name)
+    quick = ["nodes.node.count=10"] if name == "heartbeats-1m" else []
+    whole, short = load_for_run(name, quick), load_shortened(name)
     assert [phase.name for phase in short.plan.phases] == [phase.name for phase in whole.plan.phases]
     assert all(phase.duration_s or phase.count or short.placing for phase in short.plan.phases)
     assert sum(phase.duration_s for phase in short.plan.phases) <= 2 * FAULT_S

@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import Any
 
 from kvbench.config.file_kinds import split_name
-from kvbench.config.pods_keys import FLAG, PODS_MAX, TABLE, TEXT, WHOLE
+from kvbench.config.pods_keys import FLAG, IMPORTED_PODS_MAX, TABLE, TEXT, WHOLE
 from kvbench.config.scheduler_perf import opcodes as op
 from kvbench.config.source import ConfigError, Document, nearest
 from kvbench.config.table import Table
 from kvbench.config.yaml_source import parse_yaml, read_text
+from kvbench.sched.limits import NODES_MAX
 from kvbench.sched.objects import Labels
-from kvbench.sched.state import NODES_MAX
 
 DEPTH_MAX = 8
 """Levels of composite pod groups."""
@@ -106,7 +106,7 @@ def load_benchmark(name: str, settings: Sequence[str] = ()) -> Benchmark:
     if wanted not in found:
         raise ConfigError(f'{file}: has no workload "{wanted}"{nearest(wanted, found)}')
     benchmark = _benchmark(path, wanted, *found[wanted], settings)
-    for opcode, most in ((op.CREATE_NODES, NODES_MAX), (op.CREATE_PODS, PODS_MAX)):
+    for opcode, most in ((op.CREATE_NODES, NODES_MAX), (op.CREATE_PODS, IMPORTED_PODS_MAX)):
         if benchmark.total(opcode) > most:
             raise ConfigError(f"{name}: {opcode} adds up to {benchmark.total(opcode):,}; the limit is {most:,}")
     return benchmark
@@ -180,8 +180,8 @@ class _OperationReader:
         if opcode == op.CREATE_PODS:
             fields["podTemplatePath"] = fields["podTemplatePath"] or self.default_pod
         if opcode == op.CREATE_COMPOSITES:
-            if not 2 <= fields["depth"] <= DEPTH_MAX or (count := sum(level_sizes(fields))) > PODS_MAX:
-                table.fail("depth", f"has to be 2 to {DEPTH_MAX}, with at most {PODS_MAX:,} groups in all")
+            if not 2 <= fields["depth"] <= DEPTH_MAX or (count := sum(level_sizes(fields))) > IMPORTED_PODS_MAX:
+                table.fail("depth", f"has to be 2 to {DEPTH_MAX}, with at most {IMPORTED_PODS_MAX:,} groups in all")
             self.parameters["podGroupsCount"] = level_sizes(fields)[-1] * fields["childrenPodGroupsPerCPG"]
             self.parameters["parentLevel"] = fields["depth"] - 1
         yield Operation(opcode, 0, where, fields, self.folder, int(count))

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kvbench.config.pods_keys import FLAG, LIST, PODS_MAX, TABLE, TEXT, WHOLE
+from kvbench.config.pods_keys import FLAG, IMPORTED_PODS_MAX, LIST, TABLE, TEXT, WHOLE
 from kvbench.config.table import Key, KeyTable
 
 CREATE_NODES, CREATE_NAMESPACES = "createNodes", "createNamespaces"
@@ -28,7 +28,7 @@ REQUIRED = ("prefix", "namespacePrefix", "createPodsOp", "templatePath", "templa
 def _keys(**types: str) -> KeyTable:
     defaults: Mapping[str, Any] = {TEXT: "", FLAG: False, WHOLE: 0, TEXTS: []}
     types |= {f"{name}Param": TEXT for name in types if name in PARAMETERIZED}
-    return {name: Key(kind, "", defaults.get(kind, {}), "", 0, PODS_MAX) for name, kind in types.items()}
+    return {name: Key(kind, "", defaults.get(kind, {}), "", 0, IMPORTED_PODS_MAX) for name, kind in types.items()}
 
 
 CASE = _keys(
