@@ -18,10 +18,14 @@ PRINTING_COMMANDS = (
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command line (sys.argv by default). Returns the exit code."""
     if not sys.platform.startswith("linux"):
-        print(f"kvbench runs on Linux only (this is {sys.platform}): it stands on epoll and /proc", file=sys.stderr)
+        print(f"kvbench runs on Linux only (this is {sys.platform}): it needs epoll and /proc", file=sys.stderr)
         return 2
     if sys.maxsize < 1 << 32 or sys.byteorder != "little":
-        print("kvbench runs on 64-bit x86 and ARM only: the kernel's records have another layout here", file=sys.stderr)
+        print(
+            "kvbench runs on 64-bit x86 and ARM only: Linux's data structures have a different layout on this"
+            " processor",
+            file=sys.stderr,
+        )
         return 2
     from kvbench.cli.plain_text import accept_any_text
     from kvbench.streams import output_error, protect_streams

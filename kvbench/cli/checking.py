@@ -77,7 +77,7 @@ def load(names: Sequence[str]) -> tuple[list[Workload], list[str]]:
         except ConfigError as error:
             left_out.append(f"{name} is not checked: {error}")
     slow = [workload for workload in found if has_maintenance(workload)]
-    left_out += [f"{each.name} is checked only when named: its steps cannot be cut short" for each in slow]
+    left_out += [f"{each.name} is checked only when named: its steps cannot be shortened" for each in slow]
     return [workload for workload in found if workload not in slow], left_out
 
 

@@ -70,8 +70,8 @@ def _compare_benchmarks(paths: list[Path], as_json: bool) -> None:
     console = consoles.stdout()
     console.print(table)
     console.print(
-        f"Ratios to {first.name}. What changed on the machine between the files is in them; `kvbench gate` judges files"
-        " that were made in turn.",
+        f"Ratios are relative to {first.name} and include any change in the machine between the files. Use `kvbench"
+        " gate` on interleaved files for a verdict.",
         highlight=False, markup=False, soft_wrap=True,
     )  # fmt: skip
 

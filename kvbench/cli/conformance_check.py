@@ -36,7 +36,7 @@ def judge_command(
     """
     if len(set(schedulers)) > 1:
         raise ConfigError(
-            f"--engine {schedulers[0]} and --engine {schedulers[1]}: one kube-scheduler is judged at a time"
+            f"--engine {schedulers[0]} and --engine {schedulers[1]}: only one kube-scheduler can be checked at a time"
         )
     if len(set(engines)) > 1:
         raise ConfigError("--engine kubernetes is compared with one other engine: leave the others out")
@@ -88,12 +88,12 @@ def show(found: conformance.Judgement, engine: str, version: str, nodes: int) ->
     if found.by_score:
         show_scores(found, version, nodes)
     if found.made_room:
-        write(f"{found.victims:,} pods of lower priority gave way to {found.made_room:,} others.")
+        write(f"{found.victims:,} pods of lower priority were evicted for {found.made_room:,} others.")
     write_first([str(each) for each in found.wrong])
     alike = found.pods - len(found.differences)
     write(
-        f"kube-scheduler {version} and the engine {engine} placed {alike:,} of {found.pods:,} pods alike;"
-        f" {found.pods - found.placed:,} fitted nowhere."
+        f"kube-scheduler {version} and the engine {engine} placed {alike:,} of {found.pods:,} pods identically;"
+        f" {found.pods - found.placed:,} were unschedulable."
     )
     for differences, what in ((found.differences, ""), (found.reasons, " (the reasons differ)")):
         if found.by_score and differences is found.differences:
@@ -106,7 +106,7 @@ def show_scores(found: conformance.Judgement, version: str, nodes: int) -> None:
     right = found.pods - len(found.wrong)
     share = f"All {right:,}" if found.is_good else f"{right:,} of {found.pods:,}"
     scope = (
-        f" that it can have looked at. It looks for {found.enough:,} nodes that fit, of {nodes:,}."
+        f" that it could have examined. It stops after {found.enough:,} feasible nodes out of {nodes:,}."
         if found.enough
         else " by that version's scores. The engines follow 1.36 and 1.37, so they may choose other nodes."
     )

@@ -28,7 +28,7 @@ LINE_CHARACTERS_MAX = 1500
 MACHINE_REMEDIES = {
     errno.ENOSPC: "free some space, or use a folder on another disk",
     errno.EDQUOT: "free some space, or use a folder on another disk",
-    errno.EROFS: "use a folder that can be written",
+    errno.EROFS: "use a writable folder",
     errno.EACCES: "check its owner and permissions",
     errno.ENAMETOOLONG: "use a shorter name",
     errno.EMFILE: "raise the limit with ulimit -n",
@@ -84,10 +84,10 @@ def explain(error: Exception, command: Sequence[str]) -> int:
         tell(error.what, error.remedy)
         return ExitCode.TARGET_FAILED
     if isinstance(error, OSError) and error.errno in MACHINE_REMEDIES:
-        tell(f"{error.filename or 'cannot go on'}: {error.strerror}", MACHINE_REMEDIES[error.errno])
+        tell(f"{error.filename or 'cannot continue'}: {error.strerror}", MACHINE_REMEDIES[error.errno])
         return ExitCode.BAD_CONFIGURATION
     kept = write_crash(error, command)
-    tell(f"this is a fault of kvbench's own: {type(error).__name__}: {error}", f"details: {kept}")
+    tell(f"this is a bug in kvbench: {type(error).__name__}: {error}", f"details: {kept}")
     return ExitCode.INTERNAL
 
 

@@ -70,7 +70,8 @@ def settled(options: GateOptions) -> GateOptions:
         )
     if options.max_pairs not in LOOKS:
         raise ConfigError(
-            f"{options.place('max_pairs')} {options.max_pairs}: a gate looks after {', '.join(map(str, LOOKS))} pairs"
+            f"{options.place('max_pairs')} {options.max_pairs}: a gate evaluates after {', '.join(map(str, LOOKS))}"
+            " pairs"
         )
     return options
 

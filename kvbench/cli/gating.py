@@ -146,7 +146,9 @@ def _check_stored(options: GateOptions, stored: list[bool]) -> None:
     """Refuse what makes no sense for runs that are there already. Raises ConfigError."""
     if not all(stored):
         target = options.candidate if stored[0] else options.baseline
-        raise ConfigError(f"{target} is to be run and the other side was: give two targets, two folders or two files")
+        raise ConfigError(
+            f"{target} is a target, but the other side is a stored result: give two targets, two folders or two files"
+        )
     given = {
         # A file that names the folders is there for that.
         "a workload": options.workload is not None and "baseline" not in options.places,
@@ -158,7 +160,7 @@ def _check_stored(options: GateOptions, stored: list[bool]) -> None:
     }
     wrong = [name for name, is_given in given.items() if is_given]
     if wrong:
-        raise ConfigError(f"{', '.join(wrong)}: only for a gate that makes its runs itself, not for stored ones")
+        raise ConfigError(f"{', '.join(wrong)}: applies only to targets, not to stored results")
 
 
 def _check_metrics(thresholds: tuple[Threshold, ...], alternates: bool, place: str) -> None:
@@ -185,10 +187,12 @@ def _for_sides(workload: Workload, options: GateOptions, alternates: bool) -> Wo
     if not alternates:
         if options.seconds is not None or options.self_test:
             option = "--self-test" if options.self_test else "--seconds"
-            raise ConfigError(f"{option} is for alternating load; whole runs carry out the workload as it is (--set)")
+            raise ConfigError(
+                f"{option} is for alternating load; whole runs use the workload's own phases (change them with --set)"
+            )
         return workload
     if workload.faults:
-        raise ConfigError(f"{workload.name} breaks members, which takes whole runs: add --whole-runs")
+        raise ConfigError(f"{workload.name} injects faults, which needs whole runs: add --whole-runs")
     try:
         return replace(workload, plan=alternating.for_turns(workload.plan, options.seconds or alternating.TURNS))
     except ValueError as error:

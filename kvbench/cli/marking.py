@@ -20,7 +20,7 @@ def mark_command(words: tuple[str, ...], run: Path | None, as_json: bool) -> Non
         raise ConfigError(f"the run in {folder} cannot be marked: {error.strerror}") from None
     if event is None:
         raise RunFailure(
-            ExitCode.INVALID_RUN, f"the run in {folder} did not take the mark: no load is on its way there now",
+            ExitCode.INVALID_RUN, f"the run in {folder} did not accept the mark: it is not sending load right now",
             "mark it while a phase is running",
         )  # fmt: skip
     if as_json:
@@ -37,15 +37,15 @@ def find(run: Path | None) -> Path:
     if run is not None:
         found = marks.folder_of(run)
         if found is None:
-            raise ConfigError(f"--run {run}: no measurement is under way in that folder")
+            raise ConfigError(f"--run {run}: no run is in progress in that folder")
         return found
     under_way = marks.running()
     if not under_way:
         raise ConfigError(
-            "no measurement of yours is under way on this machine; one of another user or container is named by its"
-            " folder: --run results/..."
+            "you have no run in progress on this machine; for a run of another user or container, give its folder:"
+            " --run results/..."
         )
     if len(under_way) > 1:
         listed = "; ".join(f"--run {each.folder} ({each.workload} on {each.target})" for each in under_way)
-        raise ConfigError(f"{len(under_way)} measurements are under way; say which: {listed}")
+        raise ConfigError(f"{len(under_way)} runs are in progress; choose one: {listed}")
     return Path(under_way[0].folder)

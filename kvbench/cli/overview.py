@@ -15,8 +15,8 @@ SECTIONS = {
     "The built-in store": ("serve", "snapshot"),
 }
 EXIT_CODES = (
-    "Exit codes: 0 fine, 1 regressed (gate), 2 bad configuration, 3 target failed, 4 invalid run, 5 not clear (gate), "
-    "70 a bug in kvbench, 130 interrupted."
+    "Exit codes: 0 success, 1 regressed (gate), 2 bad configuration, 3 target failed, 4 invalid run, 5 inconclusive"
+    " (gate), 70 a bug in kvbench, 130 interrupted."
 )
 
 

@@ -32,12 +32,12 @@ def run_command(
     """Carry out one ``kvbench run``. Returns the exit code."""
     drawn = secrets.randbelow(2**31) if seed is None else seed
     if engine == "grpcio" and (load_threads is not None or load_cpus is not None):
-        raise ConfigError("--load-threads and --load-cpus are for the fast engine; the engine grpcio has --processes")
+        raise ConfigError("--load-threads and --load-cpus are for the fast engine; the grpcio engine uses --processes")
     found = load_for_run(workload, settings)
     if found.placing is not None:
         if engine == "grpcio" or load_threads is not None:
             raise ConfigError(
-                f"{found.name} places pods: --engine and --load-threads mean nothing there; each scheduler has a thread"
+                f"{found.name} places pods: --engine and --load-threads do not apply; each scheduler has a thread"
                 " (--set scheduler.count=2)"
             )
         engine = CONTROL
@@ -101,7 +101,7 @@ def parse_cpus(text: str | None) -> tuple[int, ...]:
         return ()
     parts = text.split(",")
     if not all(part.strip().isdigit() for part in parts):
-        raise ConfigError(f'--load-cpus "{text}": write core numbers with commas between them, such as 0,1')
+        raise ConfigError(f'--load-cpus "{text}": give comma-separated core numbers, such as 0,1')
     cpus = tuple(int(part) for part in parts)
     check_cpus("--load-cpus", cpus)
     return cpus
@@ -114,9 +114,9 @@ def confirm(request: RunRequest) -> None:
         return
     prefix = request.workload.plan.keys.prefix
     cap = request.workload.plan.max_rate_ops_s
-    pace = f"with up to {cap:,g} requests/s" if cap else "as hard as the workload says"
+    pace = f"with up to {cap:,g} requests/s" if cap else "at the workload's full rate"
     click.confirm(
-        f'This loads {", ".join(existing)} {pace}, under the prefix "{prefix}". Go on?',
+        f'This loads {", ".join(existing)} {pace}, under the prefix "{prefix}". Continue?',
         abort=True,
         err=True,
     )

@@ -61,7 +61,7 @@ def schedule_command(name: str, engines: Sequence[str], settings: Sequence[str],
     for note in workload.notes:
         print(f"kvbench: {workload.name}: {note}", file=sys.stderr, flush=True)
     if workload.events:
-        left_out = "its [[events]] are left out, and all nodes are there from the start: only `kvbench run` has them"
+        left_out = "its [[events]] are ignored and all nodes exist from the start: only `kvbench run` supports events"
         print(f"kvbench: {workload.name}: {left_out}", file=sys.stderr, flush=True)
     ahead.compile_ahead([KERNELS], say)
     named = [workload.options.engine] if workload.names_engine else list(Engine)
@@ -125,12 +125,12 @@ def show(workload: PodsWorkload, done: Sequence[Placement], alike: bool) -> None
     console.print(table)
     if len(done) > 1:
         same = "All engines placed every pod on the same node."
-        console.print(same if alike else "The engines placed pods differently: that is a fault of kvbench's own.")
+        console.print(same if alike else "The engines placed pods differently: this is a bug in kvbench.")
     found = done[-1].scheduler.use()
     cpu, memory, pods = found["cpu"], found["memory"], found["pods"]
     console.print(
-        f"Requested of a node: CPU {percent(cpu)}, memory {percent(memory)};"
-        f" pods {pods['mean']:.1f} ({pods['least']:.0f} to {pods['most']:.0f})."
+        f"Requested per node: CPU {percent(cpu)}, memory {percent(memory)}; pods {pods['mean']:.1f}"
+        f" ({pods['least']:.0f} to {pods['most']:.0f})."
     )
     for line in reason_lines(by_reason(done[-1].scheduler.unplaced, workload.pod_name)):
         console.print(line, markup=False, soft_wrap=True)

@@ -49,7 +49,7 @@ def install_named(what: tuple[str, ...], available: bool) -> None:
 
         install_available(_progress, tuple(WISHES))
     elif not what:
-        raise click.UsageError("name what to install, such as etcd@3.7.3, or say --available")
+        raise click.UsageError("name what to install, such as etcd@3.7.3, or use --available")
     for each in what:
         install(each, _progress)
 

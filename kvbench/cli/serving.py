@@ -46,7 +46,7 @@ def _resolve(host: str) -> list[tuple[object, object, object, str, tuple[object,
     try:
         return list(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
     except OSError as error:
-        raise ConfigError(f"{host!r} is no address: {error.strerror}") from None
+        raise ConfigError(f"{host!r} is not a valid address: {error.strerror}") from None
 
 
 def parse_snapshots(text: str) -> int:
@@ -65,9 +65,9 @@ def parse_size(option: str, text: str, least: int, most: int) -> int:
     try:
         size = parse_bytes(text)
     except ValueError:
-        raise ConfigError(f"{option} {text} is no size; write 8GiB or 1536KiB") from None
+        raise ConfigError(f"{option} {text} is not a size; write 8GiB or 1536KiB") from None
     if not least <= size <= most:
-        raise ConfigError(f"{option} {text}: it has to be from {format_bytes(least)} to {format_bytes(most)}")
+        raise ConfigError(f"{option} {text}: must be from {format_bytes(least)} to {format_bytes(most)}")
     return size
 
 
@@ -117,8 +117,8 @@ class ServeOptions:
         message_bytes_max = parse_size("--message-bytes", self.message_bytes, 1 << 10, 6 << 20)
         if self.election_timeout < ELECTION_HEARTBEATS_MIN * self.heartbeat_interval:
             raise ConfigError(
-                f"--election-timeout {self.election_timeout}: has to be {ELECTION_HEARTBEATS_MIN} heartbeats at least,"
-                f" {ELECTION_HEARTBEATS_MIN * self.heartbeat_interval} ms"
+                f"--election-timeout {self.election_timeout}: must be at least {ELECTION_HEARTBEATS_MIN} heartbeats"
+                f" ({ELECTION_HEARTBEATS_MIN * self.heartbeat_interval} ms)"
             )
         addresses = plan_addresses(host, port, self.members, self.member, self.peers)
         dial_addresses = [parse_address(one.strip()) for one in self.dial_peers.split(",") if self.dial_peers]
@@ -218,17 +218,19 @@ def plan_addresses(host: str, port: int, members: int, member: int, peers: str) 
     listen = join_address(host, port)
     if not peers:
         if member:
-            raise ConfigError("--member says which of the --peers this member is: give those too")
+            raise ConfigError("--member is a position in --peers, so --peers is required too")
         if members > 1 and not 0 < port <= 65536 - members:
-            raise ConfigError(f"--listen {listen}: {members} members need that many ports from a first one on")
+            raise ConfigError(
+                f"--listen {listen}: {members} members need that many consecutive ports, starting at a fixed one"
+            )
         return [(host, port + number) for number in range(members)]
     addresses = [parse_address(one.strip()) for one in peers.split(",")]
     if len(addresses) not in (1, 3, 5):
         raise ConfigError(f"--peers names {len(addresses)} members; a cluster has 1, 3 or 5")
     if not 1 <= member <= len(addresses):
-        raise ConfigError(f"--member has to be 1 to {len(addresses)}: the place of this member among the --peers")
+        raise ConfigError(f"--member must be 1 to {len(addresses)}: this member's position in --peers")
     if addresses[member - 1] != (host, port):
-        raise ConfigError(f"--listen {listen} is not what --peers says of member {member}")
+        raise ConfigError(f"--listen {listen} differs from the address of member {member} in --peers")
     if len(set(addresses)) != len(addresses):
         raise ConfigError("--peers names an address twice")
     return addresses
@@ -312,6 +314,6 @@ def end_cluster(children: "list[subprocess.Popen[str]]", signals: list[int]) -> 
     if own is not None and not signals:
         if own < 0:
             name, number = f"m{codes.index(own) + 1}", signal.Signals(-own).name
-            print(f"kvbench: the member {name} was ended by {number}, so the others were too", file=sys.stderr)
+            print(f"kvbench: member {name} was killed by {number}, so the others were stopped", file=sys.stderr)
         return own if own > 0 else 3
     return 130 if signals and signals[0] == signal.SIGINT else 0

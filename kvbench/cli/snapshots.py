@@ -148,11 +148,11 @@ def restore_command(
 ) -> None:
     """Make a new cluster of a file. Raises SnapshotError, ConfigError."""
     if mark_compacted and bump_revision == 0:
-        raise ConfigError("--mark-compacted goes with --bump-revision N")
+        raise ConfigError("--mark-compacted requires --bump-revision N")
     host, port = parse_address(listen)
     addresses = plan_addresses(host, port, members, member, peers)
     if not is_free(data_dir):
-        raise ConfigError(f"{data_dir} is not empty: name an empty folder, or a new one, nothing is ever replaced")
+        raise ConfigError(f"{data_dir} is not empty: give a new or empty folder; existing data is never replaced")
     store = empty_store()
     saved = read(file, store)
     token = token or f"restored-{saved.digest[:TOKEN_DIGITS]}"

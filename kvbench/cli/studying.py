@@ -92,7 +92,7 @@ def _make(folder: StudyFolder, options: StudyOptions, command: tuple[str, ...], 
         for request in requests.values():
             confirm(request)
     if made:
-        _say(f"going on with {folder.path}: {made} of {plan.runs} runs are there (begin anew: --new)")
+        _say(f"resuming {folder.path}: {made} of {plan.runs} runs are done (use --new to start over)")
     return make_missing(folder, requests, make_display())
 
 
@@ -111,19 +111,19 @@ def _tell_failures(plan: StudyPlan, path: Path, outcome: RunOutcome) -> None:
         tell(failure.what, failure.remedy, failure.log_tail)
     made = StudyFolder(path, plan, 0).made if path.exists() else 0
     if made < plan.runs:
-        _say(f"{made} of {plan.runs} runs are there and kept; the same command makes the others")
+        _say(f"{made} of {plan.runs} runs are done and saved; repeat the command to resume")
 
 
 def _answer(folder: StudyFolder, options: StudyOptions) -> None:
     findings = find(folder)
     written = publishing.write(findings, folder.path)
     if options.readme:
-        _say(f"the answer stands in {readme.update(findings, folder.path)}")
+        _say(f"the answer was written to {readme.update(findings, folder.path)}")
     if options.as_json:
         consoles.print_json(documents.as_document(findings, folder.path))
     else:
         _show(findings)
-    _say(f"page: {written[0]}; beside it picture, Markdown and CSV")
+    _say(f"page: {written[0]}; the chart, Markdown and CSV are next to it")
 
 
 def _show(findings: Findings) -> None:
@@ -167,9 +167,9 @@ def _show_plan(plan: StudyPlan, path: Path, made: int) -> None:
         table.add_row(Text(name), Text(target), f"{estimates.run_s(cell):.0f} s")
     lines = [
         plan.study.question + (f" ({QUICK})" if plan.is_quick else ""),
-        f"{plan.replicates} x {len(plan.cells)} runs, each time in a random order; {made} of {plan.runs} are there",
-        f"takes {time_left(left_s)}; while a run goes on up to {numbers.size(disk)} of disk, results of about"
-        f" {numbers.size(kept)} are kept in {path}",
+        f"{plan.replicates} x {len(plan.cells)} runs, each block in random order; {made} of {plan.runs} are done",
+        f"takes {time_left(left_s)}; a run needs up to {numbers.size(disk)} of disk, and about {numbers.size(kept)}"
+        f" of results are kept in {path}",
         *plan.left_out,
     ]
     console.print(Text(lines[0]), soft_wrap=True)

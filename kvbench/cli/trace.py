@@ -92,12 +92,12 @@ def summary(workload: TraceWorkload, trace: Trace, rows: Sequence[dict[str, Any]
 def show(result: dict[str, Any]) -> None:
     """A table for people."""
     title = (
-        f"{result['workload']}: {result['pods']:,} pods that want {result['gpus_wanted']:,.0f} of {result['gpus']:,}"
+        f"{result['workload']}: {result['pods']:,} pods requesting {result['gpus_wanted']:,.0f} of {result['gpus']:,}"
         f" GPUs, on {result['nodes']:,} nodes"
     )
     table = Table(title=escape(title), box=box.SIMPLE_HEAD, title_justify="left")
     table.add_column("policy")
-    for column in ("left over", "for want of", "GPUs used", "CPU", "memory", "GPUs free", "useless"):
+    for column in ("unplaced", "short of", "GPUs used", "CPU", "memory", "GPUs free", "useless"):
         table.add_column(column, justify="right")
     packed = result.get("offline")
     for row in [*result["policies"], *([{"policy": "offline packing", **packed}] if packed else [])]:
@@ -112,8 +112,8 @@ def show(result: dict[str, Any]) -> None:
     console.print(table)
     if packed:
         console.print(
-            "The offline packing knows all pods beforehand."
-            f" No packing leaves fewer than {packed['unplaced_least']:,} over."
+            "The offline packing knows all pods in advance. No packing leaves fewer than"
+            f" {packed['unplaced_least']:,} unplaced."
         )
     skipped = result["skipped_rows"]
     if skipped:

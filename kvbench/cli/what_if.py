@@ -20,7 +20,7 @@ from kvbench.sched.reasons import by_reason
 from kvbench.sched.scheduler import KERNELS
 from kvbench.sched.what_if import Answer, Occupancy, Question, answer
 
-ROWS = ("nodes", "empty but for DaemonSets", "running pods", "pending pods", "CPU requested", "memory requested")
+ROWS = ("nodes", "empty except for DaemonSets", "running pods", "pending pods", "CPU requested", "memory requested")
 
 
 def what_if_command(
@@ -66,7 +66,7 @@ def _lines(dump: ClusterDump, question: Question, found: Answer, fit: str) -> It
     if question.repack:
         scoring = "MostAllocated" if dump.options.most_allocated else "LeastAllocated"
         now, after = (state.nodes - state.empty_nodes for state in (found.before, found.after))
-        yield f"Placed anew with {scoring}, the pods use {after:,} of the nodes (now: {now:,})."
+        yield f"Placed from scratch with {scoring}, the pods use {after:,} of the nodes (now: {now:,})."
     if found.before.pending:
         placed = sum(not each.node and each.name in found.moved for each in dump.pods)
         yield f"Pending pods that fit: {placed:,} of {found.before.pending:,}."

@@ -14,10 +14,11 @@ REPLICAS_MAX = 8
 APPLICATION: KeyTable = {
     "replicas": Key(WHOLE, "Replicas of an application that `--live` runs and registers in the store. 0: none.", 0, "",
                     0, REPLICAS_MAX),
-    "rate_ops_s": Key(NUMBER, "Requests that its client sends to the replicas.", 6000.0, "1/s", 10, 100_000),
+    "rate_ops_s": Key(NUMBER, "Rate at which the application's client sends requests to the replicas.",
+                      6000.0, "1/s", 10, 100_000),
 }  # fmt: skip
 APPLICATION_EVENT: KeyTable = {
-    "at_s": Key(NUMBER, "When it happens, counted from the start of the last measured phase.", None, "s", 0, 1e6,
+    "at_s": Key(NUMBER, "Time of the event, from the start of the last measured phase.", None, "s", 0, 1e6,
                 default_said="required", example=10),
     "what": Key(
         TEXT, "`scale-up`: a new replica starts. `drain`: the oldest is deregistered, and ends once it has no clients."
@@ -54,7 +55,7 @@ def application_of(top: Table, phases: Sequence[Phase]) -> ApplicationPlan | Non
             entry.fail("what", "needs an application: set application.replicas")
         at_s = entry.number("at_s") if "at_s" in entry.values else entry.fail("at_s", "is missing")
         if 0 < phase.duration_s <= at_s:
-            entry.fail("at_s", f'is {at_s:g}, and the phase "{phase.name}" is over after {phase.duration_s:g} s')
+            entry.fail("at_s", f'is {at_s:g}, but the phase "{phase.name}" ends after {phase.duration_s:g} s')
         events.append(ApplicationEvent(at_s, entry.text("what")))
     events.sort(key=lambda event: event.at_s)
     plan = ApplicationPlan(table.integer("replicas"), table.number("rate_ops_s"), phase.name, tuple(events))

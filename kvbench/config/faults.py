@@ -37,18 +37,19 @@ def _action_keys() -> KeyTable:
 
 
 _COMMON: KeyTable = {
-    "at_s": Key(NUMBER, "When it begins, counted from the start of its phase. The rate afterwards is compared with the"
-                " rate before.", None, "s", 1, 1e6, default_said="required", example=10),
-    "for_s": Key(NUMBER, "How long it lasts before it is undone. 0: until the phase ends.", 0.0, "s", 0, 1e6),
-    "every_s": Key(NUMBER, "Repeat it at this period until the phase ends. 0: once.", 0.0, "s", 0, 1e6),
+    "at_s": Key(NUMBER, "Time of the fault, from the start of its phase. Throughput after it is compared with"
+                " throughput before it.", None, "s", 1, 1e6, default_said="required", example=10),
+    "for_s": Key(NUMBER, "Time until the fault is undone. 0: until the phase ends.", 0.0, "s", 0, 1e6),
+    "every_s": Key(NUMBER, "Interval at which the fault repeats until the phase ends. 0: once.", 0.0, "s", 0, 1e6),
     "what": Key(TEXT, " ".join(f"`{name}`: {action.summary}" for name, action in ACTIONS.items()), "kill",
                 choices=tuple(ACTIONS)),
     "whom": Key(
         TEXT, "`leader`, `follower`, `member 2`, `majority`, `all`, or `random` (by the seed). The leader is looked up"
         " when the fault begins. Actions on the whole cluster default to `all`.", "leader",
     ),
-    "optional": Key(_TYPES[bool], "Leave it out, with a warning, on a target that cannot do it.", False),
-    "phase": Key(TEXT, "Which phase it is in.", None, default_said="the last measured one", example="measure"),
+    "optional": Key(_TYPES[bool], "Skip the fault, with a warning, on targets that do not support it.", False),
+    "phase": Key(TEXT, "Phase in which the fault occurs.", None, default_said="the last measured phase",
+                 example="measure"),
 }  # fmt: skip
 FAULT: KeyTable = {**_COMMON, **_action_keys()}
 
@@ -57,18 +58,20 @@ TIMES_MAX = 10_000
 
 _RULES = Rules()
 CLIENT: KeyTable = {
-    "reconnect_to": Key(TEXT, "Where a connection that has ended goes: to the `next` member, or the `same` one.",
+    "reconnect_to": Key(TEXT, "Where to reconnect after a connection is lost: to the `next` member or the `same` one.",
                         _RULES.reconnect_to, choices=(NEXT_MEMBER, SAME_MEMBER)),
-    "reconnect_ms": Key(NUMBER, "Pause before that; twice as long after each attempt that fails, up to 1 s.",
+    "reconnect_ms": Key(NUMBER, "Delay before reconnecting. It doubles after each failed attempt, up to 1 s.",
                         _RULES.reconnect_s * 1e3, "ms", 0, 60_000),
-    "silence_s": Key(NUMBER, "A connection on which a request has waited for so long, and nothing has come, is given"
-                     " up. 0: as the protocol has it, after 30 s.", _RULES.silence_s, "s", 0, 3600),
+    "silence_s": Key(NUMBER, "Drop a connection that stays silent this long while a request is waiting. 0: the"
+                     " protocol's default of 30 s.", _RULES.silence_s, "s", 0, 3600),
     "retry": Key(
-        TEXT, "What is sent again within `load.timeout_s`: `nothing`; what was `refused` and certainly not done;"
-        " `everything` that may succeed yet, though a write may then be done twice.", _RULES.retry, choices=RETRIES,
+        TEXT, "Requests to retry within `load.timeout_s`: `nothing`; those that were `refused` and certainly not"
+        " applied; or `everything` that could still succeed, which may apply a write twice.",
+        _RULES.retry, choices=RETRIES,
     ),
-    "retry_ms": Key(NUMBER, "Pause before a request is sent again.", _RULES.retry_s * 1e3, "ms", 0, 60_000),
-    "deadline_ms": Key(NUMBER, "Later answers do not count as goodput.", _RULES.deadline_s * 1e3, "ms", 1, 3_600_000),
+    "retry_ms": Key(NUMBER, "Delay before a retry.", _RULES.retry_s * 1e3, "ms", 0, 60_000),
+    "deadline_ms": Key(NUMBER, "Responses slower than this do not count as goodput.",
+                       _RULES.deadline_s * 1e3, "ms", 1, 3_600_000),
 }  # fmt: skip
 
 
@@ -94,7 +97,7 @@ def faults_of(top: Table, phases: Sequence[Phase]) -> tuple[Fault, ...]:
                 until = f"until {other.until_s:g} s" if other.for_s else "until the phase ends"
                 table.fail(
                     "at_s", f'is {fault.at_s:g}, while the fault "{other.title}" lasts from {other.at_s:g} s {until}:'
-                    " both may mean the same member, and one would undo the other",
+                    " both may hit the same member, and one would undo the other",
                 )  # fmt: skip
     names = [phase.name for phase in phases]
     return tuple(sorted((fault for fault, _ in found), key=lambda fault: (names.index(fault.phase), fault.at_s)))
@@ -106,7 +109,9 @@ def _fault(table: Table, phases: Sequence[Phase]) -> Fault:
     whom, member = _whom(table, action)
     fault = Fault(
         phase=phase.name,
-        at_s=table.number("at_s") if "at_s" in table.values else table.fail("at_s", "is missing: when is it to begin?"),
+        at_s=table.number("at_s")
+        if "at_s" in table.values
+        else table.fail("at_s", "is missing: give the start time in seconds"),
         action=action,
         whom=whom,
         member=member,
@@ -116,18 +121,18 @@ def _fault(table: Table, phases: Sequence[Phase]) -> Fault:
     )
     if phase.arrival == "closed":
         table.document.notes.append(
-            f'phase "{phase.name}" is a closed loop: clients wait for a server that is down, so that'
-            ' fewer requests fail than at a constant rate, which load.mode = "open" has'
+            f'phase "{phase.name}" is a closed loop: clients wait for a server that is down, so fewer requests fail'
+            ' than at a constant rate (load.mode = "open")'
         )
     end_s = phase.duration_s or float("inf")
     if fault.at_s >= end_s:
-        table.fail("at_s", f'is {fault.at_s:g}, and the phase "{phase.name}" is over after {end_s:g} s')
+        table.fail("at_s", f'is {fault.at_s:g}, but the phase "{phase.name}" ends after {end_s:g} s')
     if fault.for_s and not action.lasts:
-        table.fail("for_s", f"means nothing with {action.name}, which is not undone")
+        table.fail("for_s", f"does not apply to {action.name}, which is not undone")
     if whom in (ALL, MAJORITY) and action.takes_down and min(fault.until_s, end_s) >= end_s:
         table.fail(
-            "for_s", f"is {fault.for_s:g}, so that {fault.title} would leave no way back: nothing could be written"
-            " until the phase ends. Set a time after which they return",
+            "for_s", f"is {fault.for_s:g}, so {fault.title} would never be undone and nothing could be written until"
+            " the phase ends. Set a duration",
         )  # fmt: skip
     if fault.every_s:
         _check_repeated(table, fault, end_s)
@@ -146,7 +151,7 @@ def _action(table: Table) -> Action:
         if name not in options and name not in _COMMON:
             users = [f'"{other.name}"' for other in ACTIONS.values() if name in other.options()]
             verb = "uses" if len(users) == 1 else "use"
-            table.fail(name, f'means nothing with "{action.name}"; {" and ".join(users)} {verb} it')
+            table.fail(name, f'does not apply to "{action.name}"; {" and ".join(users)} {verb} it')
     if isinstance(version := table.values.get("to"), float):
         # TOML and --set read a version such as 3.6 as a number.
         table = replace(table, values={**table.values, "to": str(version)})
@@ -172,7 +177,7 @@ def _phase(table: Table, phases: Sequence[Phase]) -> Phase:
     name = table.text("phase")
     found = next((phase for phase in phases if phase.name == name), None)
     if found is None:
-        table.fail("phase", f'is "{name}", which there is not{nearest(name, [phase.name for phase in phases])}')
+        table.fail("phase", f'is "{name}", which does not exist{nearest(name, [phase.name for phase in phases])}')
     return found
 
 

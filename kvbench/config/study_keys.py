@@ -19,45 +19,45 @@ FAILURES = "failures"
 PICTURES = ("figures", "over-time", LOAD_CURVE, FAILURES)
 
 STUDY: KeyTable = {
-    "question": Key(TEXT, "What the study is to find out.", None, default_said="required"),
-    "description": Key(TEXT, "What it does, and what its figures do not say.", ""),
-    "workloads": Key(TEXTS, "Names from `kvbench list`, or files; paths count from the study's folder.", None,
+    "question": Key(TEXT, "The question that the study answers.", None, default_said="required"),
+    "description": Key(TEXT, "What the study does, and the limits of its results.", ""),
+    "workloads": Key(TEXTS, "Names from `kvbench list`, or paths relative to the study's folder.", None,
                      default_said="required"),
-    "targets": Key(TEXTS, "As for `--target`.", None, default_said="required"),
+    "targets": Key(TEXTS, "Targets, in the syntax of `--target`.", None, default_said="required"),
     "beside": Key(
-        TEXTS, "Targets that are run once, in the first block and without a variant, where this machine has them. They"
-        " stand beside the others, with no ratio.", None, default_said="none",
+        TEXTS, "Extra targets shown for context, without ratios. Each runs once, in the first block and without a"
+        " variant, if it is installed.", None, default_said="none",
     ),
-    "set": Key(TEXTS, "Changes to the workloads, as for `--set`.", None, default_said="none"),
-    "replicates": Key(WHOLE, "Blocks. Each makes every run once, in a random order of its own. An interval takes 5.", 5,
-                      "", 1, 1000),
+    "set": Key(TEXTS, "Workload overrides, in the syntax of `--set`.", None, default_said="none"),
+    "replicates": Key(WHOLE, "Number of blocks. A block runs every combination once, in random order. Confidence"
+                      " intervals need at least 5.", 5, "", 1, 1000),
     "against_itself": Key(
-        FLAG, "Instead of comparing: each run is a pair of two fresh servers of the same target that take turns with"
-        " the load, as in `kvbench gate`. All that they differ by is noise.", False,
+        FLAG, "Measure noise instead of comparing: each run alternates the load between two fresh servers of the same"
+        " target, as `kvbench gate` does.", False,
     ),
-    "figures": Key(TEXTS, f"Figures of the table and the picture: {', '.join(f'`{name}`' for name in FIGURES)}.", None,
-                   default_said=", ".join(f"`{name}`" for name in SHOWN) + "; of pods "
+    "figures": Key(TEXTS, f"Figures to show in the table and chart: {', '.join(f'`{name}`' for name in FIGURES)}.",
+                   None, default_said=", ".join(f"`{name}`" for name in SHOWN) + "; for pod workloads "
                    + ", ".join(f"`{name}`" for name in SHOWN_OF_PODS)),
-    "picture": Key(TEXT, "`figures`: each figure by what is compared; `failures`: one table of what each workload's"
-                   " fault cost each target; `over-time`: throughput and response time over"
-                   " time, memory by keys; `load-curve`: response time by throughput, a point per phase, and the answer"
-                   " is the load that each side carries.", "figures",
-                   choices=PICTURES),
+    "picture": Key(TEXT, "Chart type. `figures`: one panel per figure; `failures`: a table of what each workload's"
+                   " fault cost each target; `over-time`: throughput and response time over time, and memory against"
+                   " key count; `load-curve`: response time against throughput, one point per phase, with the load"
+                   " that each side sustains as the answer.", "figures", choices=PICTURES),
 }  # fmt: skip
 MAIN: KeyTable = {
-    "figure": Key(TEXT, "What the answer speaks of.", None, default_said="required", choices=COMPARED),
-    "phase": Key(TEXT, "Of this phase.", None, default_said="the last measured one"),
-    "operation": Key(TEXT, "Of this operation.", None, default_said="the mix's most frequent one"),
-    "compare": Key(TEXT, "Ratios are between these, all else being equal, and refer to the first one.", None,
-                   default_said="the first of these that there are several of", choices=BETWEEN),
+    "figure": Key(TEXT, "Figure on which the answer is based.", None, default_said="required", choices=COMPARED),
+    "phase": Key(TEXT, "Phase from which the figure is taken.", None, default_said="the last measured phase"),
+    "operation": Key(TEXT, "Operation from which the figure is taken.", None, default_said="the most frequent"
+                     " operation"),
+    "compare": Key(TEXT, "Dimension to compare while the others are held fixed. Ratios are relative to its first"
+                   " entry.", None, default_said="the first dimension with several entries", choices=BETWEEN),
 }  # fmt: skip
 VARIANT: KeyTable = {
-    "name": Key(TEXT, "What it is called.", None, default_said="required"),
-    "options": Key(TEXT, "Added to every target: `snapshots=off`, or `members=3,fsync=off`.", ""),
-    "set": Key(TEXTS, "Changes to the workloads, as for `--set`.", None, default_said="none"),
+    "name": Key(TEXT, "Name of the variant in results.", None, default_said="required"),
+    "options": Key(TEXT, "Options added to every target, such as `snapshots=off` or `members=3,fsync=off`.", ""),
+    "set": Key(TEXTS, "Workload overrides, in the syntax of `--set`.", None, default_said="none"),
 }
 CITED: KeyTable = {
-    "name": Key(TEXT, "Whose figure.", None, default_said="required"),
-    "figure": Key(TEXT, "The figure, in words.", None, default_said="required"),
+    "name": Key(TEXT, "Label of the published figure.", None, default_said="required"),
+    "figure": Key(TEXT, "The figure, as free text.", None, default_said="required"),
     "source": Key(TEXT, "Where it was published.", ""),
 }

@@ -17,39 +17,45 @@ from kvbench.config.workload_keys import GATE, KEYS, LOAD, OPERATION, OPERATION_
 
 TABLES: Mapping[str, tuple[str, KeyTable]] = {
     "": ("", TOP),
-    "[load]": ("Who sends requests, and when.", LOAD),
+    "[load]": ("Clients, connections and pacing.", LOAD),
     "[keys]": ("The key space and how requests choose from it.", KEYS),
     "[values]": ("Sizes and content of values.", VALUES),
     "[operations]": ("The mix: how often each operation is chosen, relative to the others.", OPERATION),
-    "[watch]": ("Watches beside the load.", WATCH),
-    "[client]": ("What clients do when a server does not answer or a connection ends, whatever the store.", CLIENT),
-    "[[phases]]": ("One table for each stretch of load, in order.", PHASE),
-    "[gate]": ("What `kvbench gate` does with the workload, as far as its options do not say it.", GATE),
-    "[[faults]]": ("One table for each member, or several, to be broken while there is load (faults.md).", FAULT),
-    "[application]": ("A service that finds its replicas through the store, in the live view (live.md).", APPLICATION),
-    "[[application_events]]": ("One table for each change to its replicas.", APPLICATION_EVENT),
+    "[watch]": ("Watches that run alongside the load.", WATCH),
+    "[client]": ("How clients handle unresponsive servers and lost connections, on any store.", CLIENT),
+    "[[phases]]": ("One table per phase of the load, in order.", PHASE),
+    "[gate]": ("Settings for `kvbench gate`. Command-line options override them.", GATE),
+    "[[faults]]": ("One table per fault to inject under load (docs/faults.md).", FAULT),
+    "[application]": (
+        "A service that finds its replicas through the store, in the live view (docs/live.md).",
+        APPLICATION,
+    ),
+    "[[application_events]]": ("One table per change to the application's replicas.", APPLICATION_EVENT),
 }
 POD_TABLES: Mapping[str, tuple[str, KeyTable]] = {
     "[scheduler]": ("How decisions are made.", SCHEDULER),
-    "[store]": ("How pods go through a store; `kvbench schedule` has none.", STORE),
+    "[store]": ("How pods are written to the store. `kvbench schedule` uses no store.", STORE),
     "[[nodes]]": ("One table for each kind of node.", NODES),
-    "[[namespaces]]": ("Only needed where a `namespaceSelector` looks at labels.", NAMESPACES),
-    "[[disruptionBudgets]]": ("Pods of lower priority give way where that breaks the fewest of these.", BUDGETS),
+    "[[namespaces]]": ("Needed only if a `namespaceSelector` matches on labels.", NAMESPACES),
+    "[[disruptionBudgets]]": ("Preemption chooses the victims that violate the fewest of these budgets.", BUDGETS),
     "[[pods]]": ("One table for each kind of pod, in the order of their arrival.", PODS),
-    "[trace]": ("In place of all these: the nodes and pods of a real cluster (`pods-openb`).", TRACE),
+    "[trace]": ("Take nodes and pods from a real cluster's trace instead of the tables above (`pods-openb`).", TRACE),
     "[[events]]": (
-        "One table for each thing that happens in the middle of a run, 100 at most. `kvbench schedule` has none.",
+        "One table per event during a run, at most 100. `kvbench schedule` ignores them.",
         EVENTS,
     ),
 }
 STUDY_TABLES: Mapping[str, tuple[str, KeyTable]] = {
     "": ("", STUDY),
-    "[main]": ("The figure that the answer speaks of. It is fixed before the first run.", MAIN),
-    "[[variants]]": ("What is done to every target and workload alike, one table for each.", VARIANT),
-    "[[cited]]": ("Figures that others published: shown beside the study's own, never compared with them.", CITED),
+    "[main]": ("The figure on which the answer is based. It is fixed before the first run.", MAIN),
+    "[[variants]]": ("One table per variant. Each variant applies to every target and workload.", VARIANT),
+    "[[cited]]": (
+        "Figures published elsewhere. They are shown for context and never compared with the study's.",
+        CITED,
+    ),
 }
 WIDTH = 100
-CONVENTION = "A key behind a # is not set: take the # away to set it."
+CONVENTION = "Commented-out keys are not set; remove the # to set one."
 
 
 def keys_table() -> str:
@@ -72,7 +78,7 @@ def _key_tables(tables: Mapping[str, tuple[str, KeyTable]]) -> str:
     for title, (meaning, keys) in tables.items():
         if title:
             lines += ["", f"### `{title}`", meaning, ""]
-        lines += ["| key | type | unit | default | from, to | meaning |", "|---|---|---|---|---|---|"]
+        lines += ["| key | type | unit | default | min, max | meaning |", "|---|---|---|---|---|---|"]
         lines += [_line(name, key) for name, key in keys.items()]
     return "\n".join(lines)
 

@@ -56,14 +56,14 @@ def test_faults_are_in_the_order_of_their_time_and_in_the_manifest(tmp_path: Pat
 
 
 REFUSED = {
-    "at_s = 30": r"own.toml:\d+: faults.0.at_s is 30, and the phase \"measure\" is over after 30 s",
-    "for_s = 3": "faults.0.at_s is missing: when is it to begin",
+    "at_s = 30": r"own.toml:\d+: faults.0.at_s is 30, but the phase \"measure\" ends after 30 s",
+    "for_s = 3": "faults.0.at_s is missing: give the start time",
     'at_s = 5\nwhat = "kil"': r'faults.0.what cannot be "kil"; did you mean "kill"',
     'at_s = 5\nwhom = "leadr"': r'faults.0.whom cannot be "leadr"; did you mean "leader"',
     'at_s = 5\nwhom = "member 0"': "faults.0.whom cannot be",
-    'at_s = 5\nphase = "measur"': r'faults.0.phase is "measur", which there is not; did you mean "measure"',
-    'at_s = 5\nwhom = "majority"': "a majority killed would leave no way back",
-    'at_s = 5\nfor_s = 25\nwhom = "all"\nwhat = "pause"': "all members paused would leave no way back",
+    'at_s = 5\nphase = "measur"': r'faults.0.phase is "measur", which does not exist; did you mean "measure"',
+    'at_s = 5\nwhom = "majority"': "a majority killed would never be undone",
+    'at_s = 5\nfor_s = 25\nwhom = "all"\nwhat = "pause"': "all members paused would never be undone",
     'at_s = 5\nfor_s = 5\nwhat = "hand-over"': "means nothing with hand-over",
     'at_s = 5\nfolder = "empty"': 'can be "empty" for one member',
     "at_s = 5\nshare = 0.2": r'means nothing with "kill"; "slow" uses it',
@@ -96,7 +96,7 @@ def test_faults_that_would_undo_each_other_are_refused(tmp_path: Path, first: st
     if possible:
         assert len(load(tmp_path, *overlapping).faults) == 2
         return
-    with pytest.raises(ConfigError, match=r"is 12, while the fault .* lasts from 5 s until 15 s: both may mean"):
+    with pytest.raises(ConfigError, match=r"is 12, while the fault .* lasts from 5 s until 15 s: both may hit"):
         load(tmp_path, *overlapping)
 
 

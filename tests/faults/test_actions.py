@@ -31,7 +31,7 @@ from tests.config.test_faults import load
         ("partition --set faults.0.connections=closed", 'did you mean "close"'),
         ("partition --set faults.0.connections=close --set faults.0.direction=inbound", "closed both ways"),
         ("partition --set faults.0.delay_ms=5", '"link" and "disk-slow" use it'),
-        ("partition --set faults.0.whom=all --set faults.0.for_s=0", "no way back"),
+        ("partition --set faults.0.whom=all --set faults.0.for_s=0", "never be undone"),
         ("disk-full --set faults.0.what=link", "needs delay_ms or bandwidth_mbit_s"),
         ("disk-slow --set faults.0.what=link --set faults.0.jitter_ms=501", "at most delay_ms"),
         ("disk-slow --set faults.0.delay_ms=0", "a delay_ms of at least 1"),

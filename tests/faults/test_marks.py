@@ -39,9 +39,9 @@ def test_a_run_under_way_is_found_and_marked(tmp_path: Path) -> None:
     assert inbox.take() == []
     inbox.close()
     assert list(folder.iterdir()) == [folder / "events.jsonl"] and marks.running() == []
-    with pytest.raises(ConfigError, match="no measurement of yours is under way"):
+    with pytest.raises(ConfigError, match="you have no run in progress"):
         find(None)
-    with pytest.raises(ConfigError, match="no measurement is under way in that folder"):
+    with pytest.raises(ConfigError, match="no run is in progress in that folder"):
         find(tmp_path / "out")
 
 
@@ -62,7 +62,7 @@ def test_of_several_runs_one_has_to_be_named_and_dead_ones_are_forgotten(tmp_pat
     known = json.loads(next(folder.glob(f"{os.getpid()}-*.json")).read_text())
     (folder / "1.json").write_text(json.dumps(known | {"target": "raft"}))
     (folder / "2.json").write_text(json.dumps(known | {"start": 1}))
-    with pytest.raises(ConfigError, match=r"2 measurements are under way; say which: --run .* \(paced on etcd\)"):
+    with pytest.raises(ConfigError, match=r"2 runs are in progress; choose one: --run .* \(paced on etcd\)"):
         find(None)
     assert not (folder / "2.json").exists()
     first.close()

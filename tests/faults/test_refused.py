@@ -13,12 +13,12 @@ from kvbench.targets.spec import TargetSpecError, parse_target
     ("command", "said"),
     [
         ("run leader-killed --target etcd://127.0.0.1:1 --yes", "never broken by it"),
-        ("run leader-killed --set faults.0.at_s=40", "is over after 30 s"),
+        ("run leader-killed --set faults.0.at_s=40", "ends after 30 s"),
         ("run leader-killed --set faults.0.every_s=10", "so that it is undone first"),
         ("run leader-killed --set faults.0.every_s=0.001 --set faults.0.for_s=0.0005", "times in one phase"),
-        ("gate leader-killed --baseline raft --candidate raft --fail p99:5%", "takes whole runs: add --whole-runs"),
+        ("gate leader-killed --baseline raft --candidate raft --fail p99:5%", "needs whole runs: add --whole-runs"),
         ("gate paced --baseline raft --candidate raft --fail recovery:5%", "recovery needs whole runs"),
-        ("mark rack off", "no measurement of yours is under way"),
+        ("mark rack off", "you have no run in progress"),
         ("mark  ", "WHAT"),
     ],
 )

@@ -115,7 +115,7 @@ def test_one_replicate_is_too_few_and_names_stay_text(tmp_path: Path, capsys: py
         (("--baseline", "no/such", "--candidate", "etcd", *FAIL), "give two targets, two folders"),
         (
             ("put", "--baseline", "no/a", "--candidate", "no/b", *FAIL),
-            "a workload: only for a gate that makes its runs",
+            "a workload: applies only to targets",
         ),
     ],
 )
@@ -146,7 +146,7 @@ def test_a_file_says_what_options_do_not(tmp_path: Path, capsys: pytest.CaptureF
         ('fail = ["thruput:5%"]', 'gate.toml:4: gate.fail thruput:5%: no figure "thruput"'),
         ("fail = [5]", "gate.toml:4: gate.fail has to be a list of texts, has 5"),
         ('fail = "p99:5%"\nbudget = "soon"', "gate.toml:5: gate.budget soon: write a time"),
-        ('fail = "p99:5%"\nmax_pairs = 7', "gate.toml:5: gate.max_pairs 7: a gate looks after 6, 8"),
+        ('fail = "p99:5%"\nmax_pairs = 7', "gate.toml:5: gate.max_pairs 7: a gate evaluates after 6, 8"),
         ('fail = "p99:5%"\nfails = 7', 'gate.toml:5: unknown key "gate.fails"; did you mean "fail"?'),
         ('fail = "p99:5%"\nbaseline = "etdc"', "gate.toml:5: gate.baseline etdc: unknown target"),
         ('fail = "get.p99:5%"', "gate.toml:4: gate.fail get.p99:5%: put has no such operation"),

@@ -69,7 +69,7 @@ def test_a_killed_study_goes_on_where_it_was(
 
     assert main(["study", "./fsync.toml", "--json"]) == ExitCode.OK
     said = capsys.readouterr()
-    assert f"going on with {folder.relative_to(tmp_path)}: {len(before)} of 4 runs are there" in said.err
+    assert f"resuming {folder.relative_to(tmp_path)}: {len(before)} of 4 runs are done" in said.err
     after = started(folder)
     assert len(after) == 4 and before.items() <= after.items()
     found = json.loads(said.out)
