@@ -18,9 +18,9 @@ def split_address(text: str) -> tuple[str, int]:
     bracketed = host.startswith("[") and host.endswith("]")
     bare = host[1:-1] if bracketed else host
     if not separator or not bare or not (port.isascii() and port.isdigit()) or int(port) > 65535:
-        raise ValueError(f"{text!r} is no host:port; write 127.0.0.1:2379")
+        raise ValueError(f"{text!r} is not a valid host:port; write 127.0.0.1:2379")
     if ":" in bare and not bracketed:
-        raise ValueError(f"{text!r} is no host:port; an address of IPv6 stands in brackets: [{host}]:{port}")
+        raise ValueError(f"{text!r} is not a valid host:port; put IPv6 addresses in brackets: [{host}]:{port}")
     return bare, int(port)
 
 

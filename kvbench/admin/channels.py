@@ -80,11 +80,11 @@ _MEANINGS: tuple[tuple[str, str, str], ...] = (
     ),
     (
         "tsi_data_corrupted",
-        "it refuses this client: it asks for another client certificate, or for one at all",
+        "it refuses this client: the client certificate is missing or not accepted",
         "give a client certificate that the server's authority signed, and its key (cert=, key=)",
     ),
     ("wrong_version_number", "it does not speak TLS", _NO_TLS),
-    ("connection refused", "nothing listens there", "start the server, or mend the address"),
+    ("connection refused", "nothing listens there", "start the server, or correct the address"),
     (
         "certificate_required",
         "it asks for a client certificate",
@@ -103,11 +103,11 @@ _MEANINGS: tuple[tuple[str, str, str], ...] = (
         "grant its role the prefix: etcdctl role grant-permission ROLE --prefix readwrite PREFIX",
     ),
     ("invalid auth token", "it does not accept the session's token", "run it again"),
-    ("domain name not found", "the host name is not known", "mend the address"),
-    ("dns resolution failed", "the host name is not known", "mend the address"),
+    ("domain name not found", "the host name is not known", "correct the address"),
+    ("dns resolution failed", "the host name is not known", "correct the address"),
     ("not supported for learner", "it is a learner", "give the addresses of voting members"),
     ("etcdserver: no leader", "it has no leader", "start a majority of the members"),
-    ("no route to host", "there is no way to that host", "mend the address or the network"),
+    ("no route to host", "that host is unreachable", "check the address and the network"),
 )
 _CLOSED = ("socket closed", "connection reset", "broken pipe", "endpoint closing")
 
@@ -122,9 +122,9 @@ def explain(error: Any, addresses: Sequence[str], doing: str, uses_tls: bool) ->
             return f"{doing} at {where}: {meaning}", remedy
     if any(sign in lowered for sign in _CLOSED):
         if uses_tls:
-            return f"{doing} at {where}: it closes the connection, as servers do that do not speak TLS", _NO_TLS
-        return f"{doing} at {where}: it closes the connection, as servers do that want TLS", _WITH_TLS
+            return f"{doing} at {where}: it closes the connection, which suggests that it does not speak TLS", _NO_TLS
+        return f"{doing} at {where}: it closes the connection, which suggests that it requires TLS", _WITH_TLS
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-        return f"{doing} at {where}: no answer in time", "see whether the server is up and has a leader"
+        return f"{doing} at {where}: no answer in time", "check that the server is up and has a leader"
     name = error.code().name
     return f"{doing} at {where}: {name}: {details}", "see the server's log"

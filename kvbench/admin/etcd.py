@@ -205,7 +205,7 @@ class EtcdAdmin:
                 return str(urlsplit(member.clientURLs[0]).netloc)
         raise AdminError(
             f"the members at {', '.join(self._addresses)} have no leader",
-            "see whether a majority of the members is up",
+            "check that a majority of the members is up",
         )
 
     def raft_position(self) -> tuple[int, int]:
@@ -219,7 +219,7 @@ class EtcdAdmin:
         leader = next((at for at, answer in found.items() if answer.header.member_id == answer.leader), None)
         if leader is None or to not in found:
             missing = "there is no leader to ask" if leader is None else f"{to} does not answer"
-            raise AdminError(f"leadership cannot be handed over: {missing}", "see whether all members are up")
+            raise AdminError(f"leadership cannot be handed over: {missing}", "check that all members are up")
         request = messages.MoveLeaderRequest(targetID=found[to].header.member_id)
         try:
             self._call_at(leader, methods.MOVE_LEADER, request)

@@ -117,7 +117,7 @@ class ZooKeeperAdmin:
             client.close()
             raise AdminError(
                 f"no ZooKeeper answers at {where} within {self._timeout_s:g} s",
-                "start the server, or mend the address",
+                "start the server, or correct the address",
             ) from error
         except AuthFailedError as error:
             client.close()
@@ -144,7 +144,7 @@ class ZooKeeperAdmin:
         except KazooTimeoutError as error:
             raise AdminError(
                 f"{doing} at {where}: no answer within {CALL_TIMEOUTS * self._timeout_s:g} s",
-                "see whether the server is up and has a quorum",
+                "check that the server is up and has a quorum",
             ) from error
         except KazooException as error:
             if (
@@ -241,8 +241,8 @@ class ZooKeeperAdmin:
         if not found:
             why = failure or "it does not serve requests, or does not answer srvr"
             raise AdminError(
-                f"no ZooKeeper at {', '.join(self._addresses)} says its status: {why}",
-                "see whether the servers are up and 4lw.commands.whitelist has srvr",
+                f"no ZooKeeper at {', '.join(self._addresses)} reports its status: {why}",
+                "check that the servers are up and 4lw.commands.whitelist has srvr",
             )
         return found
 
@@ -252,7 +252,7 @@ class ZooKeeperAdmin:
             if status.is_leader:
                 return status.address
         raise AdminError(
-            f"none of {', '.join(self._addresses)} leads", "give the addresses of all members of the ensemble"
+            f"none of {', '.join(self._addresses)} is the leader", "give the addresses of all members of the ensemble"
         )
 
     def revision(self) -> int:

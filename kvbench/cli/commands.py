@@ -435,7 +435,7 @@ def calibrate(
     settings: tuple[str, ...],
     as_json: bool,
 ) -> None:
-    """Measure how fast kvbench itself can go on this machine, against servers that parse and answer but store nothing."""
+    """Measure how fast kvbench can go on this machine, against servers that parse and answer but store nothing."""
     from kvbench.cli.calibrating import calibrate_command, yardstick_command
 
     if yardstick:

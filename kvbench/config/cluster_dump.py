@@ -65,7 +65,7 @@ def _documents(text: str, name: str) -> Iterator[Content]:
     except json.JSONDecodeError as problem:
         raise ConfigError(f"{name}:{problem.lineno}: not valid JSON: {problem.msg}; is the file complete?") from None
     except RecursionError:
-        raise ConfigError(f"{name}: is nested too deep") from None
+        raise ConfigError(f"{name}: is nested too deeply") from None
 
 
 class ClusterDump:

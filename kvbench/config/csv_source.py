@@ -49,7 +49,7 @@ class Row:
         except ValueError as problem:
             raise RowError(f'{column} "{text}" {problem}') from None
         if not least <= value <= most:
-            raise RowError(f"{column} has to be {least:,} to {most:,}, is {value:,}")
+            raise RowError(f"{column} has to be {least:,} to {most:,}, not {value:,}")
         return value
 
 
@@ -70,8 +70,8 @@ def whole_number(text: str) -> int:
         if exponent <= len(decimals) and not decimals[exponent:].strip("0"):
             return int(Decimal(text.replace(",", ".")))
         if exponent > len(decimals):
-            raise ValueError("was shortened by a spreadsheet: have it shown with all its digits, and save again")
-    raise ValueError("is no whole number")
+            raise ValueError("was shortened by a spreadsheet: format the cell to show all digits and save again")
+    raise ValueError("is not a whole number")
 
 
 def read_csv(path: Path, shown: str, columns: Sequence[str], optional: Sequence[str] = ()) -> list[Row]:
@@ -82,7 +82,7 @@ def read_csv(path: Path, shown: str, columns: Sequence[str], optional: Sequence[
     except OSError as problem:
         raise ConfigError(f"{shown}: cannot be read: {problem.strerror}") from None
     if len(content) > CSV_BYTES_MAX:
-        raise ConfigError(f"{shown}: is longer than {CSV_BYTES_MAX >> 20} MiB")
+        raise ConfigError(f"{shown}: is larger than {CSV_BYTES_MAX >> 20} MiB")
     text = decode(content, shown)
     separator, header = find_header(text, shown, columns)
     lines = cells(text, shown, separator)
@@ -114,7 +114,7 @@ def cells(text: str, shown: str, separator: str) -> Iterator[tuple[int, list[str
             yield line, [cell.strip() for cell in row]
             line = reader.line_num + 1
     except csv.Error as problem:
-        raise ConfigError(f"{shown}:{line}: is no row of a CSV file: {problem}") from None
+        raise ConfigError(f"{shown}:{line}: is not a valid CSV row: {problem}") from None
 
 
 def column_name(cell: str) -> str:
@@ -140,7 +140,7 @@ def find_header(text: str, shown: str, columns: Sequence[str]) -> tuple[str, int
                 break
     there, line, names = best
     if not there:
-        raise ConfigError(f"{shown}: has no row with the names of its columns, which are {', '.join(columns)}")
+        raise ConfigError(f"{shown}: has no header row; the expected columns are {', '.join(columns)}")
     missing = next(column for column in columns if column not in names)
     others = [name for name in names if name and name not in columns]
     raise ConfigError(f'{shown}:{line}: the column "{missing}" is missing{nearest(missing, others) if others else ""}')

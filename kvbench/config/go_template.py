@@ -73,7 +73,7 @@ class GoTemplate:
             bodies[-1].append(literal.rstrip() if found[1] else literal)
             end, trims, source = found.end(), bool(found[3]), found[2].strip()
             if not found[4] or len(blocks) > DEPTH_MAX:
-                raise self._error(line, source, "is not closed" if not found[4] else "is nested too deep")
+                raise self._error(line, source, "is not closed" if not found[4] else "is nested too deeply")
             if source == "end" and blocks:
                 del blocks[-1], bodies[-1]
             elif source == "else" and blocks:

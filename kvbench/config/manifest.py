@@ -37,7 +37,7 @@ def texts(table: Table, key: str) -> tuple[str, ...]:
     value = table.values.get(key, [])
     items = value if isinstance(value, list) else [value]
     if not all(isinstance(item, str | int) and not isinstance(item, bool) for item in items):
-        table.fail(key, "has to be a list of texts")
+        table.fail(key, "has to be a list of strings")
     return tuple(map(str, items))
 
 
@@ -61,7 +61,7 @@ def toleration(table: Table) -> Toleration:
     if not table.text("key") and operator != "Exists":
         table.fail("operator", 'has to be "Exists" where no key is named')
     if operator == "Exists" and table.text("value"):
-        table.fail("value", 'means nothing with the operator "Exists"')
+        table.fail("value", 'does not apply to the operator "Exists"')
     return Toleration(table.text("key"), operator, table.text("value"), one_of(table, "effect", ("", *EFFECTS)))
 
 
@@ -77,7 +77,7 @@ def expressions(table: Table, key: str, operators: Sequence[str], field: str = "
     for each in table.tables(key, keys.EXPRESSION):
         operator, values = one_of(each, "operator", operators), texts(each, "values")
         if operator in ("Exists", "DoesNotExist") and values:
-            each.fail("values", f'mean nothing with the operator "{operator}"')
+            each.fail("values", f'do not apply to the operator "{operator}"')
         if operator in ("In", "NotIn") and not values:
             each.fail("values", f'are missing: the operator "{operator}" compares with them')
         if operator in ("Gt", "Lt") and not (len(values) == 1 and values[0].lstrip("-").isdigit()):
@@ -98,7 +98,7 @@ def check_possible(table: Table, key: str, requirements: Requirements) -> None:
         present = any(each.operator in ("In", "Exists", "Gt", "Lt") for each in same)
         if (allowed and not set.intersection(*allowed) - never) or (absent and present):
             shown = "the node's name" if name == NAME_FIELD else f'the label "{name}"'
-            table.fail(key, f"contradicts itself: {shown} cannot meet all that is required of it")
+            table.fail(key, f"contradicts itself: {shown} cannot meet all its requirements")
 
 
 def namespaces(table: Table) -> dict[str, dict[str, str]]:
@@ -134,7 +134,7 @@ def spread(table: Table, own: Labels) -> Spread:
     """A topology spread constraint of a pod with ``own`` labels."""
     required = one_of(table, "whenUnsatisfiable", ("DoNotSchedule", "ScheduleAnyway")) == "DoNotSchedule"
     if "minDomains" in table.values and not required:
-        table.fail("minDomains", 'goes with whenUnsatisfiable = "DoNotSchedule" only')
+        table.fail("minDomains", 'requires whenUnsatisfiable = "DoNotSchedule"')
     return Spread(
         table.text("topologyKey"),
         selector(table, own),
@@ -163,7 +163,7 @@ def node_affinity(table: Table) -> tuple[tuple[Requirements, ...] | None, tuple[
             node_term(term, "matchExpressions") for term in terms.tables("nodeSelectorTerms", keys.NODE_TERM)
         )
         if not required:
-            terms.fail("nodeSelectorTerms", "are missing, so that no node could ever do")
+            terms.fail("nodeSelectorTerms", "are missing, so no node could ever match")
     preferred = tuple(
         (each.integer("weight"), node_term(each.table("preference", keys.NODE_TERM), "matchExpressions"))
         for each in table.tables(keys.PREFERRED, keys.PREFERRED_NODE)

@@ -185,9 +185,7 @@ def load_pods(name: str, settings: Sequence[str] = ()) -> PodsWorkload:
             f"{shown}: has no [[nodes]] and [[pods]] to place on them; `kvbench run {name}` sends requests to a store"
         )
     if "trace" in document.values:
-        raise ConfigError(
-            f"{shown}: its pods share GPUs, which only `kvbench schedule {name} --trace FOLDER` knows how to do"
-        )
+        raise ConfigError(f"{shown}: its pods share GPUs, which only `kvbench schedule {name} --trace FOLDER` supports")
     for setting in settings:
         document.override(setting)
     top = Table(document, (), document.values, TOP).checked()
@@ -244,7 +242,7 @@ def read_store(table: Table, has_events: bool) -> StoreOptions:
     }  # fmt: skip
     found = StoreOptions(**{name: read[key.type](name) for name, key in keys.STORE.items()})
     if (found.lifetime_s or (found.filled and not has_events)) and not found.duration_s:
-        table.fail("duration_s", "is missing: pods that end are followed by others, so the run needs an end of its own")
+        table.fail("duration_s", "is missing: finished pods are replaced, so the run needs a time limit")
     return found
 
 
@@ -252,10 +250,10 @@ def read_budget(table: Table, number_of: Mapping[Pod, int]) -> Budget:
     """A disruption budget: how many of the pods that it is about are to go on running."""
     given = [key for key in ("minAvailable", "maxUnavailable") if key in table.values]
     if len(given) != 1:
-        table.fail("minAvailable", "or maxUnavailable has to be there, one of them")
+        table.fail("minAvailable", "or maxUnavailable is required, but not both")
     namespace, selector = table.text("namespace"), requirements(table, "selector")
     if not selector:
-        table.fail("selector", "is missing: the budget would be about no pod")
+        table.fail("selector", "is missing: the budget would match no pod")
     total = sum(
         count for pod, count in number_of.items() if pod.namespace == namespace and all_hold(selector, dict(pod.labels))
     )
@@ -270,7 +268,7 @@ def read_budget(table: Table, number_of: Mapping[Pod, int]) -> Budget:
 def spread_by_default(table: Table, own: Labels, nodes: Sequence[Node]) -> tuple[Spread, ...]:
     """Kubernetes' own constraints for pods that a Service or a controller selects: over nodes, and over zones."""
     if not own:
-        table.fail("selected", "means nothing without labels, by which the pods would be selected")
+        table.fail("selected", "needs labels to select the pods by")
     zoned = {any(key == ZONE for key, _ in node.labels) for node in nodes}
     if len(zoned) > 1:
         table.fail("selected", f"needs the label {ZONE} on all nodes, or on none")
@@ -308,7 +306,7 @@ def check_names(top: Table, nodes: Sequence[Node]) -> None:
     seen: set[str] = set()
     for node in nodes:
         if node.name in seen:
-            top.fail("nodes", f'has two nodes "{node.name}": give each table a name of its own')
+            top.fail("nodes", f'has two nodes "{node.name}": give each table a unique name')
         seen.add(node.name)
 
 
@@ -341,7 +339,7 @@ def read_nodes(table: Table) -> Iterator[Node]:
     choices = {key: texts(dealt, key) for key in dealt.values}
     for key, values in choices.items():
         if not values:
-            dealt.fail(key, "has no value to deal")
+            dealt.fail(key, "has no values to assign")
     images = tuple(sorted((full_name(image), size) for image, size in amounts(table, "images")))
     taints = tuple(map(taint, table.tables("taints", keys.TAINT)))
     pods_max, unschedulable = table.integer("pods"), table.flag("unschedulable")
@@ -378,7 +376,7 @@ def check_resources(table: Table) -> None:
     for name in table.values:
         if name not in COMMON and not EXTENDED.fullmatch(name):
             said = nearest(name, COMMON)
-            table.fail(name, f'is no resource{said}; others have a domain, as in "nvidia.com/gpu"')
+            table.fail(name, f'is not a known resource{said}; others have a domain, as in "nvidia.com/gpu"')
 
 
 def read_pods(table: Table, group: int, options: Options, nodes: Sequence[Node]) -> Iterator[tuple[Pod, int]]:

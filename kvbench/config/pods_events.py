@@ -73,7 +73,7 @@ def read_events(
     """
     found = [(_read(table, duration_s), table) for table in top.tables("events", EVENTS)]
     if len(found) > EVENTS_MAX:
-        top.fail("events", f"are {len(found):,}; at most {EVENTS_MAX} go")
+        top.fail("events", f"add up to {len(found):,}; the limit is {EVENTS_MAX}")
     found.sort(key=lambda each: each[0].at_s)
     chosen: list[tuple[Event, Table]] = []
     numbers = {node.name: place for place, node in enumerate(nodes)}
@@ -97,7 +97,7 @@ def read_events(
             found[place] = event, table
             chosen.append(found[place])
     if sum(len(event.nodes) for event, _ in found) > CHANGES_MAX:
-        top.fail("events", f"are about more than {CHANGES_MAX:,} nodes in sum")
+        top.fail("events", f"affect more than {CHANGES_MAX:,} nodes in total")
     return tuple(event for event, _ in found)
 
 
@@ -105,23 +105,23 @@ def _read(table: Table, duration_s: float) -> Event:
     """One table but for its nodes."""
     what = table.text("what")
     if "at_s" not in table.values:
-        table.fail("at_s", "is missing: when is it to happen?")
+        table.fail("at_s", "is missing: give the time in seconds")
     for key in MEANINGLESS[what]:
         if key in table.values:
-            table.fail(key, f'means nothing with what = "{what}"')
+            table.fail(key, f'does not apply to what = "{what}"')
     if what != KILL and "nodes" not in table.values:
-        table.fail("nodes", 'is missing: how many, such as 10 or "20%", or which, such as ["node-7"]?')
+        table.fail("nodes", 'is missing: give a number, such as 10 or "20%", or names, such as ["node-7"]')
     event = Event(what, table.number("at_s"), table.number("for_s"), (),
                   *(table.number(key) for key in ("unreachable_s", "tolerate_s", "nodes_s")))  # fmt: skip
     if duration_s and event.at_s >= duration_s:
-        table.fail("at_s", f"is {event.at_s:g}, and the run is over after {duration_s:g} s (store.duration_s)")
+        table.fail("at_s", f"is {event.at_s:g}, but the run ends after {duration_s:g} s (store.duration_s)")
     if duration_s and what == KILL and event.at_s + event.for_s >= duration_s:
-        table.fail("for_s", f"is {event.for_s:g}, so that there would be no scheduler when the run ends")
+        table.fail("for_s", f"is {event.for_s:g}, so there would be no scheduler when the run ends")
     replaced_s = event.at_s + event.unreachable_s + event.tolerate_s
     if duration_s and what == DIE and replaced_s >= duration_s and not 0 < event.for_s < duration_s - event.at_s:
         table.fail(
             "at_s", f"is {event.at_s:g}: pods of the dead nodes would be replaced {replaced_s - event.at_s:g} s later,"
-            f" and the run is over after {duration_s:g} s (store.duration_s)",
+            f" but the run ends after {duration_s:g} s (store.duration_s)",
         )  # fmt: skip
     return event
 
@@ -138,7 +138,7 @@ def _named(table: Table, numbers: Mapping[str, int], tables: Mapping[str, range]
     for name in table.texts("nodes"):
         places = tables.get(name) or ([numbers[name]] if name in numbers else [])
         if not places:
-            table.fail("nodes", f'has "{name}", which is no node and no [[nodes]] table{nearest(name, tables)}')
+            table.fail("nodes", f'has "{name}", which is neither a node nor a [[nodes]] table{nearest(name, tables)}')
         for place in places:
             if place in taken:
                 table.fail("nodes", f'has "{name}", which is cordoned, or away because of another event, at that time')
@@ -159,10 +159,12 @@ def _drawn(table: Table, nodes: int, taken: set[int], random: np.random.Generato
     else:
         count = table.as_integer("nodes", value)
     if count > nodes:
-        table.fail("nodes", f"is {count:,}, and there are only {nodes:,}")
+        table.fail("nodes", f"is {count:,}, but there are only {nodes:,}")
     free = np.array([place for place in range(nodes) if place not in taken], np.int64)
     if count > len(free):
-        table.fail("nodes", f"is {count:,}, and only {len(free):,} are there then and not in another event")
+        table.fail(
+            "nodes", f"is {count:,}, but only {len(free):,} are available at that time and not part of another event"
+        )
     return tuple(np.sort(random.choice(free, count, replace=False)).tolist())
 
 
@@ -170,7 +172,7 @@ def _check(event: Event, table: Table, nodes: Sequence[Node], specs: Sequence[Po
     """Refuse what leaves no node, and new domains that rules would see before they are there."""
     away = {place for each in together for place in each.nodes}
     if len(away) + sum(node.unschedulable for node in nodes) >= len(nodes):
-        table.fail("nodes", "leaves no node for the pods; where all nodes are away, Kubernetes evicts nothing either")
+        table.fail("nodes", "leaves no node for the pods; when all nodes are down, Kubernetes evicts nothing either")
     if event.what != JOIN:
         return
     joining = set(event.nodes)
@@ -181,6 +183,6 @@ def _check(event: Event, table: Table, nodes: Sequence[Node], specs: Sequence[Po
     for key in {spread.topology_key for spec in specs for spread in spec.spreads if spread.required}:
         if {labels.get(key) for labels in new} - {labels.get(key) for labels in old}:
             table.fail(
-                "nodes", f"would bring new values of {key}, over which pods have to be spread: they would count as"
-                " empty before they are there",
+                "nodes", f"would add new values of {key}, which pods are spread over: those domains would count as"
+                " empty before the nodes join",
             )  # fmt: skip

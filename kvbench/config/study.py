@@ -97,11 +97,11 @@ def find_study(name: str) -> Path:
         if path.is_dir():
             path = path / FILE
         if not path.exists():
-            raise ConfigError(f"{path}: there is no such file; `kvbench study` lists the studies that come along")
+            raise ConfigError(f"{path}: there is no such file; `kvbench study` lists the bundled studies")
         return path
     own = packaged_studies()
     if name not in own:
-        raise ConfigError(f'unknown study "{name}"{nearest(name, own)} (a file of your own is given by its path)')
+        raise ConfigError(f'unknown study "{name}"{nearest(name, own)} (for your own file, give its path)')
     return own[name]
 
 
@@ -142,10 +142,10 @@ def load_study(name: str) -> Study:
         ),
     )
     if against_itself and beside:
-        top.fail("beside", "means nothing with against_itself, which compares no targets")
+        top.fail("beside", "does not apply to against_itself, which compares no targets")
     runs = len(targets) * len(variants) * len(study.workload_names) * study.replicates
     if runs > RUNS_MAX:
-        top.fail("replicates", f"make {runs:,} runs in all; {RUNS_MAX:,} are the most")
+        top.fail("replicates", f"add up to {runs:,} runs; the limit is {RUNS_MAX:,}")
     return study
 
 
@@ -162,7 +162,7 @@ def _required(top: Table, key: str) -> tuple[str, ...]:
     """A list of texts that names something, each once."""
     found = texts(top, key)
     if key not in top.values or not found:
-        top.fail(key, "are missing: a study needs one at least")
+        top.fail(key, "are missing: a study needs at least one")
     twice = next((each for each in found if found.count(each) > 1), None)
     if twice is not None:
         top.fail(key, f'name "{twice}" twice')
@@ -176,7 +176,7 @@ def _variants(top: Table) -> tuple[Variant, ...]:
         if not variant.name:
             table.fail("name", "is empty")
         if variant.name in found:
-            table.fail("name", f'"{variant.name}" is there twice')
+            table.fail("name", f'"{variant.name}" appears twice')
         same = next((each.name for each in found.values() if _does(each) == _does(variant)), None)
         if same is not None:
             table.fail("name", f'"{variant.name}" does the same as "{same}"')
@@ -244,8 +244,8 @@ def _main(
 ) -> MainFigure:
     if "main" not in top.values:
         raise ConfigError(
-            f"{top.document.shown}: the table [main] is missing: it names the figure that the answer speaks of, such as"
-            ' figure = "throughput"'
+            f"{top.document.shown}: the table [main] is missing: it names the figure on which the answer is based,"
+            ' such as figure = "throughput"'
         )
     main = top.table("main", MAIN)
     counts = {

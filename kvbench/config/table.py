@@ -94,14 +94,14 @@ class Table:
         """A table within this one; empty when it is not there. Raises ConfigError for a key that is not in ``keys``."""
         value = self.values.get(key, {})
         if not isinstance(value, dict):
-            self.fail(key, f"has to be a table, is {_shown(value)}")
+            self.fail(key, f"has to be a table, not {_shown(value)}")
         return Table(self.document, (*self.path, key), value, keys).checked()
 
     def tables(self, key: str, keys: KeyTable) -> list["Table"]:
         """An array of tables; empty when it is not there."""
         value = self.values.get(key, [])
         if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
-            self.fail(key, f"has to be an array of tables ([[{key}]]), is {_shown(value)}")
+            self.fail(key, f"has to be an array of tables ([[{key}]]), not {_shown(value)}")
         path = (*self.path, key)
         return [Table(self.document, (*path, place), item, keys).checked() for place, item in enumerate(value)]
 
@@ -120,7 +120,7 @@ class Table:
             raise ConfigError(f'{self.document.where(self.path)}: the key "{self.key_title(key)}" is missing')
         value = self.values.get(key, default)
         if not isinstance(value, str):
-            self.fail(key, f"has to be text, is {_shown(value)}")
+            self.fail(key, f"has to be text, not {_shown(value)}")
         if not choices:
             return value
         chosen = value.strip().lower()
@@ -132,7 +132,7 @@ class Table:
         """true or false."""
         value = self.values.get(key, self.keys[key].default)
         if not isinstance(value, bool):
-            self.fail(key, f"has to be true or false, is {_shown(value)}")
+            self.fail(key, f"has to be true or false, not {_shown(value)}")
         return value
 
     def integer(self, key: str, default: int | None = None) -> int:
@@ -143,7 +143,7 @@ class Table:
         """``value`` as a whole number within the key's bounds, reported under ``key`` when it is none."""
         number = self.as_number(key, value)
         if number != int(number):
-            self.fail(key, f"has to be a whole number, is {_shown(value)}")
+            self.fail(key, f"has to be a whole number, not {_shown(value)}")
         return int(number)
 
     def number(self, key: str) -> float:
@@ -154,11 +154,11 @@ class Table:
         """``value`` as a number within the key's bounds, reported under ``key`` when it is none."""
         least, most = self.keys[key].least, self.keys[key].most
         if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-            self.fail(key, f"has to be a number, is {_shown(value)}{self._without_unit(key, value)}")
+            self.fail(key, f"has to be a number, not {_shown(value)}{self._without_unit(key, value)}")
         if value < least:
-            self.fail(key, f"has to be at least {_bound(least)}, is {_shown(value)}")
+            self.fail(key, f"has to be at least {_bound(least)}, not {_shown(value)}")
         if most is not None and value > most:
-            self.fail(key, f"can be at most {_bound(most)}, is {_shown(value)}")
+            self.fail(key, f"can be at most {_bound(most)}, not {_shown(value)}")
         return float(value)
 
     def _without_unit(self, key: str, value: Any) -> str:
@@ -183,7 +183,7 @@ class Table:
         items = value if isinstance(value, list) else [value]
         for item in items:
             if not isinstance(item, str):
-                self.fail(key, f"has to be a list of texts, has {_shown(item)}")
+                self.fail(key, f"has to be a list of strings, but contains {_shown(item)}")
         return tuple(items)
 
 

@@ -25,17 +25,17 @@ GPU_MODEL = "nvidia.com/gpu.product"
 """The label with which NVIDIA's GPU feature discovery names a node's GPUs."""
 POLICIES = tuple(policy.name.lower().replace("_", "-") for policy in Policy)
 TRACE: KeyTable = {
-    "folder": Key("text", "Where the two files are. `--trace FOLDER` says it, too.", ""),
-    "nodes": Key("text", "The file of the nodes: `sn`, `cpu_milli`, `memory_mib`, `gpu`, `model`.",
+    "folder": Key("text", "Folder that holds the two files, like `--trace FOLDER`.", ""),
+    "nodes": Key("text", "Node file, with the columns `sn`, `cpu_milli`, `memory_mib`, `gpu`, `model`.",
                  "openb_node_list_all_node.csv"),
-    "pods": Key("text", "The file of the pods: `name`, `cpu_milli`, `memory_mib`, `num_gpu`, `gpu_milli`, and"
+    "pods": Key("text", "Pod file, with the columns `name`, `cpu_milli`, `memory_mib`, `num_gpu`, `gpu_milli`, and"
                 " optionally `gpu_spec` and `creation_time`.", "openb_pod_list_default.csv"),
-    "skip_broken_rows": Key("true or false", "Rows that cannot be meant are left out and counted. Else the first one"
-                            " ends the command.", False),
-    "policies": Key("list of texts", f"Which of {', '.join(f'`{name}`' for name in POLICIES)}.", default_said="all"),
-    "offline_rounds": Key("whole number", "Random orders that the offline packing tries. 0: there is none.", 25, "", 0,
-                          1_000_000),
-    "seed": Key("whole number", "Of these orders.", 1, "", 0, 1 << 31),
+    "skip_broken_rows": Key("true or false", "Skip and count invalid rows instead of failing on the first one.", False),
+    "policies": Key("list of texts", "Scoring policies to compare: any of"
+                    f" {', '.join(f'`{name}`' for name in POLICIES)}.", default_said="all"),
+    "offline_rounds": Key("whole number", "Number of random orders that the offline packing tries. 0: no offline"
+                          " packing.", 25, "", 0, 1_000_000),
+    "seed": Key("whole number", "Seed for the random orders.", 1, "", 0, 1 << 31),
 }  # fmt: skip
 TOP: KeyTable = {
     "question": Key("text", "", ""),
@@ -127,7 +127,7 @@ def read_trace(workload: TraceWorkload) -> Trace:
     if not nodes:
         raise ConfigError(f"{nodes_file}: has no node, so there is nowhere to place pods")
     if len(nodes) > NODES_MAX:
-        raise ConfigError(f"{nodes_file}: has {len(nodes):,} nodes; at most {NODES_MAX:,} go")
+        raise ConfigError(f"{nodes_file}: has {len(nodes):,} nodes; the limit is {NODES_MAX:,}")
     models = sorted({value for node in nodes for key, value in node.node.labels if key == GPU_MODEL})
     pods = rows.read(pods_file, POD_COLUMNS, PodReader(models))
     if not pods:
@@ -154,7 +154,7 @@ def trace_file(workload: TraceWorkload, key: str) -> Path:
     if not (folder / name).is_file():
         others = sorted(path.name for path in folder.iterdir() if path.suffix.lower() == ".csv")
         said = (
-            f"{nearest(name, others)}; another one is named by --set trace.{key}=FILE"
+            f"{nearest(name, others)}; choose another file with --set trace.{key}=FILE"
             if others
             else f": the trace's files are at {SOURCE}"
         )
@@ -197,7 +197,7 @@ class Names:
         if not name:
             raise RowError(f"{column} is empty")
         if name in self.lines:
-            raise RowError(f'"{name}" is in line {self.lines[name]}, too')
+            raise RowError(f'"{name}" also appears in line {self.lines[name]}')
         adds_up = len(self.lines) > 1 and (cpu, memory) == self.sums
         if TOTAL.fullmatch(name) or (adds_up and not OBJECT_NAME.fullmatch(name)):
             raise RowError(f'"{name}" is a row of totals: delete it')

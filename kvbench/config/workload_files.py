@@ -33,7 +33,7 @@ def find_workload(name: str) -> Path:
         if path.is_dir():
             raise ConfigError(f"{name}: is a folder; give a workload's file")
         if not path.exists():
-            raise ConfigError(f"{name}: there is no such file; `kvbench list` shows the workloads that come along")
+            raise ConfigError(f"{name}: there is no such file; `kvbench list` shows the bundled workloads")
         return path
     own = packaged_workloads() | packaged_pods()
     if name in own:
@@ -41,4 +41,4 @@ def find_workload(name: str) -> Path:
     here = next((file for file in (f"{name}.toml", name) if Path(file).is_file()), "")
     if here:
         raise ConfigError(f'unknown workload "{name}"; did you mean the file ./{here}?')
-    raise ConfigError(f'unknown workload "{name}"{nearest(name, own)} (a file of your own is given by its path)')
+    raise ConfigError(f'unknown workload "{name}"{nearest(name, own)} (for your own file, give its path)')

@@ -28,7 +28,7 @@ def read_text(path: Path, shown: str, bytes_max: int = FILE_BYTES_MAX) -> str:
     except OSError as problem:
         raise ConfigError(f"{shown}: cannot be read: {problem.strerror}") from None
     if len(content) > bytes_max:
-        raise ConfigError(f"{shown}: is longer than {bytes_max >> 20:,} MiB")
+        raise ConfigError(f"{shown}: is larger than {bytes_max >> 20:,} MiB")
     return decode(content, shown)
 
 
@@ -77,7 +77,7 @@ class _Builder:
         if kind is yaml.ScalarEvent:
             value = _plain_scalar(event.value) if event.implicit[0] else event.value
         elif len(path) > DEPTH_MAX:
-            raise self._error(event, "is nested too deep")
+            raise self._error(event, "is nested too deeply")
         elif kind is yaml.MappingStartEvent:
             value = self._mapping(path)
         elif kind is yaml.SequenceStartEvent:
@@ -96,7 +96,7 @@ class _Builder:
             if type(key) is not yaml.ScalarEvent:
                 raise self._error(key, "has a key that is not text")
             if key.value in found:
-                raise self._error(key, f'the key "{key.value}" is there twice')
+                raise self._error(key, f'the key "{key.value}" appears twice')
             if len(path) < self._line_depth:
                 self.lines[*path, key.value] = key.start_mark.line + 1
             found[key.value] = self.build(self._next(), (*path, key.value))

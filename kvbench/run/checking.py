@@ -113,7 +113,7 @@ class RunCheck:
             rows = np.concatenate([rows, *deletion_rows(journal.deletions, self.plan, keys), *looks])
         if history.lost or history.overrun:
             missing = history.lost + history.overrun
-            self.undecided.append(f"{missing:,} operations are not in the history: load less, or for a shorter time")
+            self.undecided.append(f"{missing:,} operations are not in the history: reduce the load or its duration")
         start = time.monotonic()
         listed, judgement = self.listed(), NOTHING
         if self.has_memory(len(rows)):
@@ -171,7 +171,7 @@ class RunCheck:
             # A lease takes the keys along that were written under it.
             theirs = np.unique(rows["key"][(rows["act"] == WRITE) & (rows["expected"] != 0)])
             if len(theirs):
-                self.not_checked.append(f"{len(theirs):,} keys that went with leases")
+                self.not_checked.append(f"{len(theirs):,} keys deleted with their leases")
                 rows = rows[~np.isin(rows["key"], theirs)]
         return rows, np.concatenate([leases, *looks])
 
@@ -196,7 +196,7 @@ class RunCheck:
             return fanout
         if fanout and all(operation.limit == 0 or operation.limit >= fanout for operation in ranges):
             return fanout
-        self.not_checked.append("what ranges found, since they are not over whole directories (keys.fanout)")
+        self.not_checked.append("range results, because the ranges do not cover whole directories (keys.fanout)")
         return None
 
     def proof(self, found: Checked, proofs: list[tuple[Violation, History]]) -> str:
@@ -207,7 +207,7 @@ class RunCheck:
         parts = [sentence_of(found), *texts]
         numbers = [int(rows["key"][row]) for each, rows in proofs[:1] for row in each.rows]
         for number in [number for number in numbers if number >= 0][:1]:
-            parts.insert(1, f'Keys have numbers: key {number} is "{key_text(self.plan, number)}".')
+            parts.insert(1, f'Keys are numbered: key {number} is "{key_text(self.plan, number)}".')
         if others:
             parts.append("\n".join(["Also:", *others] if texts else others))
         return "\n\n".join(parts) + "\n"
@@ -217,8 +217,8 @@ class RunCheck:
         needed, free = records * BYTES_PER_RECORD, machine.memory().available_bytes
         if needed > free:
             self.undecided.append(
-                f"the check of {records:,} operations needs {needed / (1 << 30):.1f} GiB of memory, and"
-                f" {free / (1 << 30):.1f} GiB are free: load less, or for a shorter time"
+                f"the check of {records:,} operations needs {needed / (1 << 30):.1f} GiB of memory, but only"
+                f" {free / (1 << 30):.1f} GiB are free: reduce the load or its duration"
             )
         return needed <= free
 
@@ -253,7 +253,9 @@ def sentence_of(found: Checked) -> str:
             "writes that the restore rolled back": found.rolled_back_writes, "keys of delete-all": found.deleted_keys,
         }  # fmt: skip
         losses = " and ".join(f"the {count:,} {what}" for what, count in intended.items() if count)
-        return f"nothing lost{losses and f' except {losses}'}: {checked} (keeping their history took {cost}){left_out}"
+        return (
+            f"nothing lost{losses and f' except {losses}'}: {checked} (recording their history took {cost}){left_out}"
+        )
     if found.verdict == "unknown":
         return f"unknown: {found.undecided[0]}"
     if found.lost_keys:

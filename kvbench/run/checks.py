@@ -114,7 +114,7 @@ def check_engine(engine: str, processes: int, target: Target) -> None:
     spec = target.spec
     if engine == "grpcio":
         if spec.store_kind.protocol != "etcd":
-            raise ConfigError(f"--target {target.text}: the engine grpcio speaks to etcd only; leave --engine out")
+            raise ConfigError(f"--target {target.text}: the grpcio engine supports etcd only; leave --engine out")
         return
     if processes != 1:
         raise ConfigError("--processes is for --engine grpcio; the fast engine has --load-threads")
@@ -145,8 +145,8 @@ def check_path(prefix: str, target: Target) -> None:
     names = prefix.removeprefix("/").split("/")
     if prefix == "/" or "" in names[:-1] or "." in names or ".." in names:
         raise ConfigError(
-            f'--target {target.text}: keys.prefix "{prefix}" is no path on ZooKeeper, where no name is empty, . or'
-            " ..: --set keys.prefix=kvbench/"
+            f'--target {target.text}: keys.prefix "{prefix}" is not a valid ZooKeeper path (no part may be empty, . or'
+            " ..): --set keys.prefix=kvbench/"
         )
 
 
@@ -158,8 +158,8 @@ def allow_connections(connections: int) -> None:
         return
     if hard != resource.RLIM_INFINITY and needed > hard:
         raise ConfigError(
-            f"{connections:,} connections need {needed:,} open files, and this process may have {hard:,} (ulimit -Hn):"
-            " raise that limit, or use fewer: --set load.connections=..."
+            f"{connections:,} connections need {needed:,} open files, but this process is limited to {hard:,} (ulimit"
+            " -Hn): raise that limit, or use fewer: --set load.connections=..."
         )
     resource.setrlimit(resource.RLIMIT_NOFILE, (needed, hard))
 
@@ -248,12 +248,12 @@ def check_memory(request: RunRequest) -> list[str]:
         if needed * target.spec.members > free.available_bytes:
             limit = " (a control group's limit)" if free.limit_bytes else ""
             found.append(
-                f"{target.text} may need {needed * target.spec.members / (1 << 30):.1f} GiB of memory for its keys, and"
-                f" {free.available_bytes / (1 << 30):.1f} GiB are free{limit}"
+                f"{target.text} may need {needed * target.spec.members / (1 << 30):.1f} GiB of memory for its keys,"
+                f" but only {free.available_bytes / (1 << 30):.1f} GiB are free{limit}"
             )
         elif heap and needed > heap:
             found.append(
-                f"{target.text} may need {needed / (1 << 30):.1f} GiB for its keys, and its heap has"
+                f"{target.text} may need {needed / (1 << 30):.1f} GiB for its keys, but its heap has"
                 f" {heap / (1 << 30):.1f} GiB: give it more with heap="
             )
     return found

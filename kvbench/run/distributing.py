@@ -57,7 +57,9 @@ def with_workers(request: RunRequest, text: str | None, display: Display) -> Ite
 
 def _check(request: RunRequest) -> None:
     if request.workload.placing is not None:
-        raise ConfigError(f"--workers: {request.workload.name} places pods, which one machine does; leave it out")
+        raise ConfigError(
+            f"--workers: {request.workload.name} places pods, which runs on a single machine; leave it out"
+        )
     if request.engine != "fast":
         raise ConfigError("--workers run the fast engine: leave --engine out")
     if request.workload.plan.check:

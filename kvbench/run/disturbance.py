@@ -13,16 +13,16 @@ def held_back(throttled_s: float, cores: float, run_s: float) -> list[str]:
     if throttled_s <= HELD_BACK_SHARE_MAX * run_s:
         return []
     return [
-        f"the control group's limit of {cores:g} cores held servers and client back for {throttled_s:.1f} s in all, so"
-        " the result is the limit's: raise it"
+        f"the control group's limit of {cores:g} cores throttled servers and client for {throttled_s:.1f} s in total,"
+        " so the result reflects that limit: raise it"
     ]
 
 
 def costly_answers(answer_cpu_ns: Mapping[str, int], period_s: float) -> list[str]:
     """A sentence for each member that pays too much. ``answer_cpu_ns``: CPU time of one answer, by member."""
     return [
-        f"telling its counters takes {member} {cpu_ns / 1e6:,.0f} ms of CPU time, and kvbench asks for them every"
-        f" {period_s:g} s: ask less often with --sample-period"
+        f"reporting its counters takes {member} {cpu_ns / 1000000.0:,.0f} ms of CPU time, and kvbench asks for them"
+        f" every {period_s:g} s: ask less often with --sample-period"
         for member, cpu_ns in answer_cpu_ns.items()
         if cpu_ns / 1e9 > ANSWER_SHARE_MAX * period_s
     ]

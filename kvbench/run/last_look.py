@@ -131,7 +131,7 @@ class LastLook:
                     return rows
                 time.sleep(LEASE_POLL_S)
         except AdminError as error:
-            self.undecided.append(f"which leases stand is not known: {error.what}")
+            self.undecided.append(f"could not determine which leases exist: {error.what}")
             return rows[:0]
         finally:
             admin.close()
@@ -148,9 +148,7 @@ class LastLook:
             different = np.unique(every[is_last_look(every)][["key", "value"]])["key"]
             keys = different[1:][different[1:] == different[:-1]]
             if len(keys):
-                self.differing = (
-                    f"the members do not hold the same: {len(keys):,} keys differ, key {keys[0]} among them"
-                )
+                self.differing = f"the members hold different data: {len(keys):,} keys differ, key {keys[0]} among them"
             return len(keys) == 0
         try:
             admin = EtcdAdmin(self.addresses, self.spec.credentials, HASH_TIMEOUT_S)
@@ -159,22 +157,22 @@ class LastLook:
             finally:
                 admin.close()
         except AdminError as error:
-            self.undecided.append(f"whether all members hold the same is not known: {error.what}")
+            self.undecided.append(f"could not compare the members' data: {error.what}")
             return None
         if len({each.revision for each in contents.values()}) > 1:
             said = ", ".join(f"{address}: {each.revision:,}" for address, each in contents.items())
             self.differing = (
-                "the members do not hold the same: all have applied the same log, and are at different revisions"
+                "the members hold different data: all have applied the same log, but are at different revisions"
                 f" ({said})"
             )
             return False
         if len({each.compacted for each in contents.values()}) > 1:
-            self.undecided.append("whether all members hold the same is not known: they are compacting")
+            self.undecided.append("could not compare the members' data: they are compacting")
             return None
         if len({each.hash for each in contents.values()}) == 1:
             return True
         said = ", ".join(f"{address}: {each.hash:08x}" for address, each in contents.items())
-        self.differing = f"the members do not hold the same; hashes of their contents: {said}"
+        self.differing = f"the members hold different data; hashes of their contents: {said}"
         return False
 
 

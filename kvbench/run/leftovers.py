@@ -47,5 +47,5 @@ def _foreign_object(spec: TargetSpec, prefix: str) -> str | None:
     except reading.FAILURES as error:
         raise AdminError(
             f"cannot read the values under {prefix!r} at {spec.addresses[0]}, so nothing was deleted",
-            "put a member that answers first in --target, and give a user who may read them",
+            "list a reachable member first in --target, and give a user who may read the keys",
         ) from error

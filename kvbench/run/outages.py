@@ -10,7 +10,7 @@ from rich.text import Text
 from kvbench.compare import fault_costs, numbers
 from kvbench.compare.comparison import Comparison
 
-COLUMNS = ("without success", "rate back after", "in time", "failed", "perhaps done", "its clients", "others")
+COLUMNS = ("unavailable", "recovery", "goodput", "failed", "unknown outcome", "its clients", "others")
 """The last two: time without success for clients of the members that were broken, and for all others."""
 
 

@@ -224,7 +224,7 @@ class _Watch:
         """Once per poll: interruptions, dead servers, a sampler that failed."""
         self._polls += 1
         if self.loop.interruption.count and self.failure is None:
-            self.loop.display.say("interrupted: waiting for the answers under way (once more: do not wait)")
+            self.loop.display.say("interrupted: waiting for requests in flight (interrupt again to stop waiting)")
             self.end(RunFailure(ExitCode.INTERRUPTED, f"interrupted in phase {self.phase.name}"))
         if self._polls % LOOK_AT_SERVERS_EVERY == 0 and self.failure is None:
             self._look_at_servers(progress)
@@ -244,7 +244,7 @@ class _Watch:
         self.end(
             RunFailure(
                 ExitCode.TARGET_FAILED,
-                f"{self.loop.label}: member {names} ended by itself after {progress.elapsed_s:.1f} s of phase"
+                f"{self.loop.label}: member {names} exited unexpectedly after {progress.elapsed_s:.1f} s of phase"
                 f" {self.phase.name}",
                 "see its log below; the results so far are kept",
                 self.loop.target.log_tail(members=dead),

@@ -7,7 +7,7 @@ from typing import Any
 def sentence(event: Mapping[str, Any]) -> str:
     """One event of the summary's ``scheduling.events``."""
     if event["at_s"] is None:
-        return f"{event['title']}: not in this run, which was over before"
+        return f"{event['title']}: did not happen, because the run ended first"
     clauses = list(of_scheduler(event) if event["what"] == "kill-scheduler" else of_nodes(event))
     if "unavailable_s" in event:
         clauses.append(f"at most {event['unavailable_s']:.2f} s without a pod placed")
@@ -17,11 +17,11 @@ def sentence(event: Mapping[str, Any]) -> str:
 def of_scheduler(event: Mapping[str, Any]) -> Iterator[str]:
     """How long it was until pods were placed again."""
     if event["placing_s"] is None:
-        yield "the next one found no pod to place"
+        yield "its replacement found no pod to place"
     else:
-        yield f"the next one placed pods {event['placing_s']:.2f} s after its start"
+        yield f"its replacement placed pods {event['placing_s']:.2f} s after its start"
     if event["conflicts"]:
-        yield f"{event['conflicts']:,} of its bindings came too late"
+        yield f"{event['conflicts']:,} of its bindings hit a conflict"
 
 
 def of_nodes(event: Mapping[str, Any]) -> Iterator[str]:
@@ -35,10 +35,10 @@ def of_nodes(event: Mapping[str, Any]) -> Iterator[str]:
             yield f"{count} pods replaced, half of them after {event['median_s']:.2f} s, the last after" \
                   f" {event['last_s']:.2f} s"  # fmt: skip
     if event["held"]:
-        yield f"{event['held']:,} pods stay, since their disruption budgets let none go"
+        yield f"{event['held']:,} pods stay, since their disruption budgets allow no eviction"
     if event["late"]:
-        yield f"{event['late']:,} pods were given to these nodes when they were gone"
+        yield f"{event['late']:,} pods were bound to these nodes after they were gone"
     if event["first_pod_s"] is not None:
-        yield f"a first new pod ran there after {event['first_pod_s']:.2f} s"
+        yield f"the first new pod ran there after {event['first_pod_s']:.2f} s"
     elif event["what"] == "join":
-        yield "no pod has come there"
+        yield "no pod was placed there"

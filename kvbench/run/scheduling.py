@@ -124,13 +124,13 @@ def lines(comparison: Comparison) -> Iterator[str]:
                 yield f"{side.name}, {phase}: decisions took {100 * share:.1f} % of the schedulers' time"
             if last["restarts_s"]:
                 yield (
-                    f"{side.name}, {phase}: {len(last['restarts_s'])} schedulers were killed; the next one placed pods"
-                    f" after {np.median(last['restarts_s']):.2f} s, {max(last['restarts_s']):.2f} s at most"
+                    f"{side.name}, {phase}: {len(last['restarts_s'])} schedulers were killed; their replacements"
+                    f" placed pods after {np.median(last['restarts_s']):.2f} s, {max(last['restarts_s']):.2f} s at most"
                 )
             if last.get("kills_missed"):
                 yield (
-                    f"{side.name}, {phase}: the phase was over before {last['kills_missed']} more schedulers could be"
-                    " killed: give it more pods, fewer of them a second (--set store.pods_s=500), or more time"
+                    f"{side.name}, {phase}: the phase ended before {last['kills_missed']} more schedulers could be"
+                    " killed: give it more pods, a lower rate (--set store.pods_s=500), or more time"
                 )
             for event in last.get("events", ()):
                 yield f"{side.name}, {phase}: {pods_events.sentence(event)}"
@@ -146,7 +146,7 @@ def lines(comparison: Comparison) -> Iterator[str]:
             if len(last["unplaced"]) > REASONS_SHOWN:
                 yield f"... and {len(last['unplaced']) - REASONS_SHOWN:,} more reasons: --json has all of them."
             if not last["checked"]:
-                yield f"{side.name}, {phase}: the pods were not read back, so nothing proves that all rules were kept"
+                yield f"{side.name}, {phase}: the pods were not read back, so their placement is unverified"
             for reason, count in last["refused"].items():
                 yield f"{side.name}, {phase}: {count:,} pods refused by their nodes ({reason}), and replaced"
             if last["foreign"]:

@@ -73,12 +73,12 @@ def why_no_answer(address: str, tls: ssl.SSLContext | None = None) -> str:
     except ssl.SSLCertVerificationError as error:
         return f"its certificate is not accepted: {error.verify_message.rstrip('.')}"
     except ssl.SSLError as error:
-        return f"TLS cannot be agreed on: {(error.reason or 'no reason given').lower().replace('_', ' ')}"
+        return f"the TLS handshake failed: {(error.reason or 'no reason given').lower().replace('_', ' ')}"
     except TimeoutError:
-        return f"nothing within {TIMEOUT_S:g} s"
+        return f"no response within {TIMEOUT_S:g} s"
     except OSError as error:
         return (error.strerror or str(error)).lower()
-    return "it takes the connection, but says nothing that can be understood"
+    return "it accepts the connection, but sends no valid response"
 
 
 def four_letter_word(address: str, word: str, tls: ssl.SSLContext | None = None) -> str | None:

@@ -119,7 +119,7 @@ def _check_out(revision: str, here: Path) -> Built:
     _git(here, "worktree", "prune")
     command = ["git", "-C", str(here), "-c", "core.hooksPath=/dev/null", "worktree", "add", "--quiet", "--detach"]
     try:
-        run_command([*command, str(folder), asked], f"checking out {revision}", "see git's words below", here)
+        run_command([*command, str(folder), asked], f"checking out {revision}", "see git's output below", here)
     except TargetError as error:
         raise BuildError(error.what, error.remedy, error.log_tail, asked) from error
     return Built(folder / inner, asked)
@@ -130,10 +130,10 @@ def _why_unknown(revision: str, here: Path) -> tuple[str, str]:
     done = _run_git(here, "rev-parse", "--git-dir")
     if done.returncode == 0:
         remedy = "a shallow clone lacks older commits: git fetch --unshallow, or fetch-depth: 0 in a workflow"
-        return f"git knows no commit {revision!r} in {here}", remedy
+        return f"git cannot find the commit {revision!r} in {here}", remedy
     reason, _, advice = done.stderr.removeprefix("fatal: ").partition("\n")
     if reason.startswith("not a git repository (or any"):
-        return f"{here} is in no git repository", "run kvbench in the repository that commit= is in"
+        return f"{here} is not in a git repository", "run kvbench in the repository that contains the commit"
     return f"git refuses {here}: {reason}", " ".join(advice.split())
 
 

@@ -53,7 +53,7 @@ def install_lock(kind: str, version: str, progress: Progress) -> Iterator[None]:
     except OSError as error:
         raise TargetError(
             f"cannot write to the cache folder {folder}: {error.strerror}",
-            "set KVBENCH_CACHE to a folder that you may write to",
+            "set KVBENCH_CACHE to a writable folder",
         ) from error
     try:
         said = False

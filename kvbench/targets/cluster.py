@@ -152,13 +152,13 @@ class LocalCluster(ABC):
                             "leave port= out to let kvbench choose, or try again",
                             self.log_tail(),
                         ) from None
-                    progress("a port was taken in between; trying others")
+                    progress("a port was taken in the meantime; trying others")
         except OSError as error:
             self._abandon()
             where = error.filename or self.folder
             raise TargetError(
                 f"cannot prepare {where} for {self._name()}: {error.strerror}",
-                "choose another folder, or free disk",
+                "choose another folder, or free some disk space",
             ) from error
         except BaseException:
             self._abandon()
@@ -305,7 +305,7 @@ class LocalCluster(ABC):
         """ "exit code 1", "signal 9"; "" for a member that still runs."""
         code = self._processes[self.members.index(member)].exit_code()
         if code == -signal.SIGKILL and machine.out_of_memory_kills() > self._memory_kills:
-            return f"{ending(code)}, as the kernel ends processes for lack of memory"
+            return f"{ending(code)}, possibly by the kernel's out-of-memory killer"
         return "" if code is None else ending(code)
 
     def log_tail(self, lines: int = 20, members: Sequence[Member] = ()) -> str:
@@ -404,7 +404,7 @@ class LocalCluster(ABC):
         self.folder.mkdir(parents=True, exist_ok=True)
         if plan.data_folder.exists():
             raise TargetError(
-                f"{plan.data_folder} is there already; a server starts with a fresh data folder",
+                f"{plan.data_folder} already exists; a server starts with a fresh data folder",
                 "remove it, or choose another folder",
             )
         # Told first, so that no folder is left if kvbench is killed in between.
@@ -441,7 +441,7 @@ class LocalCluster(ABC):
                 raise _PortTakenError
             died = [member for member in self.members if member.name == plan.name]
             raise TargetError(
-                f"{self._name()}: member {plan.name} ended while starting ({ending(code)})",
+                f"{self._name()}: member {plan.name} exited while starting ({ending(code)})",
                 "see its log below",
                 self.log_tail(members=died),
             )
@@ -495,7 +495,7 @@ def select_endpoints(spec: TargetSpec, addresses: list[str], find_leader: Callab
     leader = find_leader()
     if leader is None:
         raise TargetError(
-            f"endpoints={spec.endpoints}: no member of {spec.kind} says that it is the leader",
+            f"endpoints={spec.endpoints}: no member of {spec.kind} reports being the leader",
             "use endpoints=all, or name every member of the cluster in the target",
         )
     if spec.endpoints == "leader":

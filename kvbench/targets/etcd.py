@@ -120,14 +120,14 @@ class LocalEtcd(EtcdApiCluster):
         """Every member healthy, the member list complete, and exactly one leader."""
         for member in self.members:
             if not self.is_serving(member):
-                return f"member {member.name} does not say that it is healthy"
+                return f"member {member.name} does not report healthy"
         listed = http_get_json(self.members[0].address, "/v3/cluster/member/list", self.tls, body=b"{}")
         entries = listed.get("members", []) if isinstance(listed, dict) else []
         published = sum(1 for entry in entries if entry.get("clientURLs"))
         if published != len(self.members):
-            return f"{published} of {len(self.members)} members have made themselves known"
+            return f"{published} of {len(self.members)} members have joined"
         leaders = sum(1 for member in self.members if is_leader(member.address, self.tls))
-        return "" if leaders == 1 else f"{leaders} members say that they lead"
+        return "" if leaders == 1 else f"{leaders} members report being the leader"
 
     def describe_kind(self) -> dict[str, Any]:
         """quota_bytes, and the build as etcd states it (Go version and commit change its speed)."""

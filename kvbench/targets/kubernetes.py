@@ -115,7 +115,7 @@ class LocalKubernetes:
                 if "address already in use" in "\n".join(tail_of(self.folder / f"{name}.log", 200)):
                     return False
                 raise TargetError(
-                    f"{name} {self.version} ended while starting ({ending(code)})",
+                    f"{name} {self.version} exited while starting ({ending(code)})",
                     "see its log below",
                     self.log_tail(members=[member]),
                 )
@@ -170,17 +170,17 @@ class LocalKubernetes:
 
     def _api_server_lacks(self, address: str) -> str:
         if not self.access.certificate.exists():
-            return "it has written no certificate yet"
+            return "it has not written its certificate yet"
         try:
             # Loading the certificate fails, too, while the server is still writing it.
             with contextlib.closing(Caller(replace(self.access, address=address), timeout_s=5.0)) as caller:
                 status, _ = caller.call("GET", "/readyz")
         except (OSError, HTTPException) as error:
             return f"{address}: {error}"
-        return "" if status == 200 else "it says that it is not ready"
+        return "" if status == 200 else "it reports that it is not ready"
 
     def _scheduler_lacks(self, address: str) -> str:
-        return "" if http_get(address, "/readyz", self.access.tls) is not None else "it does not say that it is ready"
+        return "" if http_get(address, "/readyz", self.access.tls) is not None else "it has not reported ready"
 
     def _address(self, name: str) -> str:
         return self._programs[name][0].address

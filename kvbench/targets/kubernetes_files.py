@@ -57,15 +57,15 @@ def read_configuration(path: str) -> dict[str, Any]:
     file = Path(path).expanduser()
     try:
         if file.stat().st_size > CONFIGURATION_BYTES_MAX:
-            raise TargetError(f"config={path} has more than 1 MiB", f"give a {KIND}")
+            raise TargetError(f"config={path} is larger than 1 MiB", f"give a {KIND}")
         content = yaml.safe_load(file.read_text(encoding="utf-8-sig"))
     except (OSError, UnicodeDecodeError) as error:
-        cause = getattr(error, "strerror", "") or "it is no text"
+        cause = getattr(error, "strerror", "") or "it is not text"
         raise TargetError(f"config={path} cannot be read: {cause}", "give the path of a file") from None
     except yaml.YAMLError as error:
-        raise TargetError(f"config={path} is no YAML: {' '.join(str(error).split())}", "mend the line named") from None
+        raise TargetError(f"config={path} is not valid YAML: {' '.join(str(error).split())}", "fix that line") from None
     if not isinstance(content, dict) or content.get("kind") != KIND:
-        raise TargetError(f"config={path} is no {KIND}", f'its "kind" has to say "{KIND}"')
+        raise TargetError(f"config={path} is not a {KIND}", f'its "kind" has to be "{KIND}"')
     return content
 
 

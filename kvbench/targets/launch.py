@@ -45,7 +45,8 @@ def check_startable(spec: TargetSpec, progress: Progress = silent) -> FoundServe
         server = built_in(spec.version) if is_own else find_server(spec.kind, spec.version)
     if spec.kind == "etcd" and not spec.fsync and not has_unsafe_no_fsync(server.version):
         raise TargetError(
-            f"etcd {server.version} cannot do fsync=off: --unsafe-no-fsync came with 3.4.10", versions_with_fsync_off()
+            f"etcd {server.version} does not support fsync=off: --unsafe-no-fsync was added in 3.4.10",
+            versions_with_fsync_off(),
         )
     if spec.kind != MEMORY:
         settings_of(spec, server.version)
@@ -65,8 +66,8 @@ def _control_plane(spec: TargetSpec, progress: Progress) -> FoundServer:
     version = kube_version(path)
     if not version:
         raise TargetError(
-            f"{path} {'is no kube-scheduler that says its version' if path.exists() else 'does not exist'}",
-            "give the path of the program kube-scheduler",
+            f"{path} {'is not a kube-scheduler that reports its version' if path.exists() else 'does not exist'}",
+            "give the path of the kube-scheduler binary",
         )
     builds.claim(path, spec)
     said = f"{version}-{built.commit[:10]}" if built.commit else version
@@ -94,12 +95,15 @@ def _given(spec: TargetSpec, progress: Progress) -> FoundServer:
     require_runnable(path)
     server = found_at(spec.kind, path)
     if server is None:
-        what = f"{'holds' if spec.store_kind.runs_on_jvm else 'is'} no {spec.store_kind.title} that says its version"
+        what = (
+            f"{'does not contain' if spec.store_kind.runs_on_jvm else 'is not'} a build of {spec.store_kind.title}"
+            " that reports its version"
+        )
         raise TargetError(
             f"{path} {what if path.exists() else 'does not exist'}",
-            "another program that speaks the protocol: command=... with {port} and {data}"
+            "for another program that speaks the protocol, use command=... with {port} and {data}"
             if path.is_file()
-            else "give the path of the program etcd, of ZooKeeper the folder that its jars are in",
+            else "give the path of the etcd binary, or of the folder with ZooKeeper's jars",
         )
     builds.claim(path, spec)
     return replace(server, version=f"{server.version}-{built.commit[:10]}") if built.commit else server

@@ -19,7 +19,7 @@ def too_much_logged(members: Iterable[Member], seconds: float) -> list[str]:
         if size >= LOG_BYTES_MIN and size > seconds * LOG_BYTES_S_MAX:
             last = "".join(tail_of(member.log_path, 1))[:200]
             found.append(
-                f"{member.name} wrote {size / (1 << 20):.0f} MiB of log, which takes its time from requests; see"
+                f"{member.name} wrote {size / (1 << 20):.0f} MiB of log, which takes time away from requests; see"
                 f" servers/{member.log_path.name}, whose last line is: {last}"
             )
     return found

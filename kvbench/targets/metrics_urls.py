@@ -49,7 +49,7 @@ def by_member(urls: Sequence[MetricsUrl], addresses: Sequence[str]) -> list[list
         if len(members) != 1 and len(with_host) % len(hosts) == 0:
             members = [position % len(hosts)]
         if not members:
-            raise TargetSpecError(f"{url} is on no member's host", "give one metrics= per member, in their order")
+            raise TargetSpecError(f"{url} is not on any member's host", "give one metrics= per member, in their order")
         for member in members:
             found[member].append(url)
     return found

@@ -47,7 +47,7 @@ def find_program(spec: TargetSpec, built: Built) -> FoundServer:
         where = str(path) if "/" in name else "on PATH"
         raise TargetError(
             f"the command {spec.command!r} cannot be started: there is no program {where}",
-            "build= names the command that makes it" if not spec.build else "see whether build= makes it there",
+            "add build= with the command that builds it" if not spec.build else "check that build= creates it there",
         )
     require_runnable(path)
     if built.folder in path.parents:

@@ -39,7 +39,7 @@ def free_ports(count: int, not_these: Collection[int] = ()) -> list[int]:
             chosen.append(port)
             if len(chosen) == count:
                 return chosen
-    raise TargetError(f"found no {count} free ports on {LOOPBACK}", "end some of the servers on this machine")
+    raise TargetError(f"could not find {count} free ports on {LOOPBACK}", "stop some of the servers on this machine")
 
 
 def require_free(port: int, what: str) -> None:
@@ -47,7 +47,7 @@ def require_free(port: int, what: str) -> None:
     if not is_free(port):
         raise TargetError(
             f"port {port} for {what} is in use on {LOOPBACK}",
-            f"leave port= out to let kvbench choose, or see who has it: ss -ltnp 'sport = :{port}'",
+            f"leave port= out to let kvbench choose, or find the process that uses it: ss -ltnp 'sport = :{port}'",
         )
 
 

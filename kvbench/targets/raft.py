@@ -27,7 +27,7 @@ def built_in(version: str) -> FoundServer:
     """The store of this kvbench. Raises TargetError when another version is asked for."""
     if version and version != __version__:
         raise TargetError(
-            f"the built-in store is that of this kvbench, {__version__}, and has no version {version}",
+            f"the built-in store has the version of this kvbench, {__version__}, not {version}",
             "leave version= out, or install that version of kvbench",
         )
     return FoundServer("raft", __version__, SOURCE, (Path(sys.executable),))
@@ -79,9 +79,9 @@ class LocalRaft(EtcdApiCluster):
                 for doing in COMPILING:
                     if doing in last:
                         return f"member {member.name} is {last[last.index(doing) :]}"
-                return f"member {member.name} does not say that it is healthy"
+                return f"member {member.name} does not report healthy"
         leaders = sum(1 for member in self.members if is_leader(member.address, self.tls))
-        return "" if leaders == 1 else f"{leaders} members say that they lead"
+        return "" if leaders == 1 else f"{leaders} members report being the leader"
 
     def describe_kind(self) -> dict[str, Any]:
         """quota_bytes."""

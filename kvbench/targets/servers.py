@@ -81,7 +81,7 @@ def find_server(kind: str, version: str = "") -> FoundServer:
         _require_runnable_cache(kind)
         have = ", ".join(dict.fromkeys(server.version for server in found))
         raise TargetError(
-            f"{kind} {version} is not on this machine ({f'found: {have}' if have else 'no version is'})",
+            f"{kind} {version} is not on this machine ({f'found: {have}' if have else 'none found'})",
             install_remedy(kind, version),
         )
     if not found:
@@ -143,12 +143,12 @@ def install(what: str, progress: Progress = silent) -> FoundServer:
             if says != version:
                 raise TargetError(
                     f"what {way.tool} fetched as {kind} {version} "
-                    + (f"says it is {says}" if says else "cannot be run"),
+                    + (f"reports version {says}" if says else "cannot be run"),
                     "is this another processor architecture, or is Java missing? Otherwise install another version",
                 )
         server = _in_cache(kind, version)
         if server is None:
-            raise TargetError(f"{installed_folder(kind, version)} was removed while it was installed", "try again")
+            raise TargetError(f"{installed_folder(kind, version)} was removed during installation", "try again")
     progress(f"{kind} {version} is ready: {server.path}")
     return server
 

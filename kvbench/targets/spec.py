@@ -148,36 +148,37 @@ _OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
 """Option: where it means something, and for which kinds."""
 
 _WHY_NOT = {
-    ("heap", "etcd"): "etcd is no Java program and has no heap to set",
-    ("heap", "raft"): "the built-in store is no Java program and has no heap to set",
+    ("heap", "etcd"): "etcd is not a Java program and has no heap to set",
+    ("heap", "raft"): "the built-in store is not a Java program and has no heap to set",
     ("quota", "zookeeper"): "ZooKeeper has no quota on its whole data; its limit is the heap",
     **dict.fromkeys(
         (("command", "raft"), ("build", "raft"), ("commit", "raft")),
-        "it is the store of the kvbench that runs",
+        "the built-in store is part of the running kvbench",
     ),
 }
 _WHY_NOT["command", KUBERNETES] = "kvbench gives kube-scheduler its flags"
 for _kind in STORES:
     for _name in ("store", "config"):
-        _WHY_NOT[_name, _kind] = "it is about kube-scheduler and its API server"
+        _WHY_NOT[_name, _kind] = "it configures kube-scheduler and its API server"
 for _kind in _ETCDS:
     for _name in ("ticktime", "synclimit"):
-        _WHY_NOT[_name, _kind] = "that is ZooKeeper's name for it"
+        _WHY_NOT[_name, _kind] = "that is a ZooKeeper setting"
 for _name in ("heartbeat", "election"):
-    _WHY_NOT[_name, "zookeeper"] = "its members find out by ticks"
+    _WHY_NOT[_name, "zookeeper"] = "its timeouts are measured in ticks"
 _INSTEAD = {
     "ticktime": "set heartbeat=100ms and election=1000ms",
     "synclimit": "set election=1000ms",
     "heartbeat": "set ticktime=2000ms and synclimit=5",
     "election": "set ticktime=2000ms and synclimit=5",
-    "heap": "leave it out; what bounds etcd is quota=, such as quota=8GiB",
+    "heap": "leave it out; limit etcd's size with quota=, such as quota=8GiB",
     "quota": "leave it out; give the heap instead, such as heap=4g",
 }
 _INSTEAD["store"] = _INSTEAD["config"] = "write kubernetes?store=etcd,config=FILE"
 _INSTEAD.update(
     dict.fromkeys(
         ("binary", "command", "build", "commit"),
-        "another one speaks etcd's protocol: etcd?command=kvbench serve --listen {address} --data-dir {data}",
+        "start another build as an etcd-compatible server: etcd?command=kvbench serve --listen {address} --data-dir"
+        " {data}",
     )
 )
 PLACES = ("{port}", "{address}", "{data}")
@@ -203,21 +204,23 @@ def parse_target(text: str, environment: Mapping[str, str] | None = None) -> Tar
     elif separator and kind == ETCD.name and not hosts:
         hosts, defaults = read_etcdctl(environment)
     if separator and kind.lower() == "http":
-        raise TargetSpecError(f"{head!r} does not say what runs there", f"write etcd://{hosts}, or zookeeper://...")
+        raise TargetSpecError(
+            f"{head!r} does not say which store runs there", f"write etcd://{hosts}, or zookeeper://..."
+        )
     if kind not in KINDS:
         raise TargetSpecError(f"unknown target {kind!r}", _nearest(kind, KINDS, "targets are"))
     if separator and kind == "raft":
         raise TargetSpecError(
-            "raft:// is no target: the built-in store speaks etcd's protocol",
+            "raft:// is not a target: the built-in store speaks etcd's protocol",
             f"write etcd://{hosts or 'host:2379'}",
         )
     if separator and kind == KUBERNETES:
         raise TargetSpecError(
-            "kvbench fills a cluster with nodes that do not exist, and does that to none but its own",
+            "kvbench fills the cluster with fake nodes, so it only uses a cluster that it starts itself",
             "write kubernetes, which starts one",
         )
     if separator and kind == MEMORY:
-        raise TargetSpecError("there is no server in memory that could have an address", "write memory")
+        raise TargetSpecError("the memory target has no server and takes no address", "write memory")
     spec = TargetSpec(kind, parse_addresses(kind, hosts) if separator else (), members=int(kind != MEMORY))
     seen: set[str] = set()
     for typed, value in split_options(query):
@@ -250,10 +253,10 @@ def _check_applies(spec: TargetSpec, name: str) -> None:
     scope, kinds = _OPTIONS[name]
     if spec.kind not in kinds:
         why = _WHY_NOT.get((name, spec.kind), f"{spec.kind} has no such setting")
-        raise TargetSpecError(f"{name}= makes no sense for {spec.kind}: {why}", _INSTEAD.get(name, "leave it out"))
+        raise TargetSpecError(f"{name}= does not apply to {spec.kind}: {why}", _INSTEAD.get(name, "leave it out"))
     if scope == _LOCAL and not spec.is_local:
         raise TargetSpecError(
-            f"{name}= is for servers that kvbench starts; {spec.kind}://{','.join(spec.addresses)} runs already",
+            f"{name}= is for servers that kvbench starts; {spec.kind}://{','.join(spec.addresses)} is already running",
             f"leave it out, or let kvbench start one: {spec.kind}?{name}=...",
         )
     if name == "metrics" and spec.is_local:
@@ -288,8 +291,8 @@ def _complete(spec: TargetSpec, seen: set[str], environment: Mapping[str, str]) 
         raise TargetSpecError(f"{given}= is given without {other}=", f"add {other}=file.pem")
     if spec.election_ms < ELECTION_HEARTBEATS_MIN * spec.heartbeat_ms:
         raise TargetSpecError(
-            f"election={spec.election_ms}ms is too short for a heartbeat every {spec.heartbeat_ms} ms: one that comes"
-            " late would depose the leader",
+            f"election={spec.election_ms}ms is too short for a heartbeat every {spec.heartbeat_ms} ms: one late"
+            " heartbeat would depose the leader",
             f"make it {ELECTION_HEARTBEATS_MIN} heartbeats or more: election="
             f"{ELECTION_HEARTBEATS_MIN * spec.heartbeat_ms}ms",
         )
@@ -306,12 +309,12 @@ def _check_own(spec: TargetSpec, seen: set[str]) -> None:
         for name in _THE_PROGRAMS:
             if name in seen and name != "metrics":
                 raise TargetSpecError(
-                    f"{name}= is given beside command=, which starts a program that kvbench does not know",
-                    "say it in the command, in the program's own words",
+                    f"{name}= cannot be combined with command=, which starts a program that kvbench does not know",
+                    "use the program's own flags in the command",
                 )
         if not any(place in spec.command for place in PLACES[:2]):
             raise TargetSpecError(
-                f"the command {spec.command!r} has no place for a port",
+                f"the command {spec.command!r} has no placeholder for a port",
                 "write {port} or {address} where the program takes it, and {data} for its data folder",
             )
     if spec.binary and "version" in seen and spec.kind != KUBERNETES:
@@ -331,7 +334,7 @@ def _version(spec: TargetSpec, value: str) -> TargetSpec:
 def _members(spec: TargetSpec, value: str) -> TargetSpec:
     if value not in ("1", "3", "5"):
         raise TargetSpecError(
-            f"members={value} is not possible", "use 1, 3 or 5: an even number survives no more failures"
+            f"members={value} is not valid", "use 1, 3 or 5: an even number tolerates no additional failures"
         )
     return replace(spec, members=int(value))
 
@@ -339,14 +342,14 @@ def _members(spec: TargetSpec, value: str) -> TargetSpec:
 def _snapshots(spec: TargetSpec, value: str) -> TargetSpec:
     if value not in ("on", "off") and not (value.isascii() and value.isdigit() and 2 <= int(value) <= 2_000_000_000):
         near = "snapshots=on, snapshots=off, or a count of writes from 2 to 2,000,000,000 such as snapshots=10000"
-        raise TargetSpecError(f"snapshots={value} is not possible", f"write {near}")
+        raise TargetSpecError(f"snapshots={value} is not valid", f"write {near}")
     return replace(spec, snapshots=value if value in ("on", "off") else str(int(value)))
 
 
 def _switch(option: str) -> "_Parser":
     def parse(spec: TargetSpec, value: str) -> TargetSpec:
         if value not in ("on", "off"):
-            raise TargetSpecError(f"{option}={value} is not possible", f"write {option}=on or {option}=off")
+            raise TargetSpecError(f"{option}={value} is not valid", f"write {option}=on or {option}=off")
         return replace(spec, **{option: value == "on"})  # type: ignore[arg-type]
 
     return parse
@@ -357,7 +360,7 @@ def _bytes_at_least(option: str, field_name: str, at_least: int, example: str) -
         try:
             size_bytes = parse_bytes(value)
         except ValueError:
-            raise TargetSpecError(f"{option}={value} is no size", f"write {option}={example}") from None
+            raise TargetSpecError(f"{option}={value} is not a size", f"write {option}={example}") from None
         if size_bytes < at_least:
             raise TargetSpecError(f"{option}={value} is too small for a server to start", f"write {option}={example}")
         return replace(spec, **{field_name: size_bytes})  # type: ignore[arg-type]
@@ -370,7 +373,7 @@ def _cpus(spec: TargetSpec, value: str) -> TargetSpec:
         return replace(spec, cpus=parse_cpus(value))
     except ValueError:
         raise TargetSpecError(
-            f"cpus={value} is no list of cores", "write cpus=0-1 or cpus=0+2 ('+' separates)"
+            f"cpus={value} is not a list of cores", "write cpus=0-1 or cpus=0+2 ('+' separates)"
         ) from None
 
 
@@ -380,7 +383,7 @@ def _milliseconds(option: str, field_name: str, least: int, most: int, example: 
         time_ms = float(found.group(1)) * (1000 if found.group(2) == "s" else 1) if found else 0.0
         if not least <= time_ms <= most or time_ms != int(time_ms):
             raise TargetSpecError(
-                f"{option}={value} is not possible", f"give a time from {least} ms to {most:,} ms, such as {example}"
+                f"{option}={value} is not valid", f"give a time from {least} ms to {most:,} ms, such as {example}"
             )
         return replace(spec, **{field_name: int(time_ms)})  # type: ignore[arg-type]
 
@@ -389,13 +392,13 @@ def _milliseconds(option: str, field_name: str, least: int, most: int, example: 
 
 def _sync_ticks(spec: TargetSpec, value: str) -> TargetSpec:
     if not (value.isascii() and value.isdigit() and 1 <= int(value) <= 1000):
-        raise TargetSpecError(f"synclimit={value} is not possible", "give a number of ticks from 1 to 1,000")
+        raise TargetSpecError(f"synclimit={value} is not valid", "give a number of ticks from 1 to 1,000")
     return replace(spec, sync_ticks=int(value))
 
 
 def _port(spec: TargetSpec, value: str) -> TargetSpec:
     if not (value.isascii() and value.isdigit() and 1024 <= int(value) <= 65000):
-        raise TargetSpecError(f"port={value} is not possible", "give a client port from 1024 to 65000, or leave it out")
+        raise TargetSpecError(f"port={value} is not valid", "give a client port from 1024 to 65000, or leave it out")
     return replace(spec, options=(*spec.options, ("port", value)))
 
 
@@ -403,7 +406,7 @@ def _store(spec: TargetSpec, value: str) -> TargetSpec:
     kind, separator, version = value.partition("@")
     if kind not in _ETCD_COMPATIBLE:
         raise TargetSpecError(
-            f"store={value} is not possible: Kubernetes keeps its objects in a store that speaks etcd's protocol",
+            f"store={value} is not valid: Kubernetes keeps its objects in a store that speaks etcd's protocol",
             "write store=etcd, store=etcd@3.6.16 or store=raft",
         )
     if separator:
@@ -415,14 +418,14 @@ def _intercept(spec: TargetSpec, value: str) -> TargetSpec:
     names = value.lower().replace("+", " ").split()
     for name in names:
         if name not in INTERCEPTS:
-            raise TargetSpecError(f"intercept={value} is not possible", _nearest(name, INTERCEPTS, "join with '+':"))
+            raise TargetSpecError(f"intercept={value} is not valid", _nearest(name, INTERCEPTS, "join with '+':"))
     return replace(spec, intercept=frozenset(names))
 
 
 def _endpoints(spec: TargetSpec, value: str) -> TargetSpec:
     known = ("all", "leader", "followers")
     if value not in known:
-        raise TargetSpecError(f"endpoints={value} is not possible", _nearest(value, known, "it is one of"))
+        raise TargetSpecError(f"endpoints={value} is not valid", _nearest(value, known, "use one of"))
     return replace(spec, endpoints=value)
 
 

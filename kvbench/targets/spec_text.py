@@ -78,7 +78,7 @@ def asks_for_tls(hosts: str) -> bool:
     """Whether the hosts are written with https://. Raises TargetSpecError if others have http://."""
     secure = "https://" in hosts.lower()
     if secure and "http://" in hosts.lower():
-        raise TargetSpecError("some addresses have https:// and some http://", "reach all members in the same way")
+        raise TargetSpecError("some addresses have https:// and some http://", "use the same scheme for all members")
     return secure
 
 
@@ -88,7 +88,7 @@ def _parse_address(kind: str, address: str) -> str:
     address = re.sub("^https?://", "", address, flags=re.IGNORECASE).rstrip("/")
     found = re.match(r"^(\[[0-9a-fA-F:.]+\]|[^\s:/@\[\]]+)(?::(\d+))?$", address)
     if found is None:
-        raise TargetSpecError(f"{address!r} is no host:port", f"write {kind}://host:{DEFAULT_PORTS[kind]}")
+        raise TargetSpecError(f"{address!r} is not a valid host:port", f"write {kind}://host:{DEFAULT_PORTS[kind]}")
     port = int(found.group(2) or DEFAULT_PORTS[kind])
     if not 0 < port < 65536:
         raise TargetSpecError(

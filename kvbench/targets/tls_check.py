@@ -56,7 +56,7 @@ def require_handshake(spec: TargetSpec, address: str) -> None:
         if session.selected_alpn_protocol() != alpn:
             raise TargetError(
                 f"{where} does not offer HTTP/2 (ALPN h2), which gRPC needs",
-                "give etcd's client port, or enable h2 in the proxy before it",
+                "give etcd's client port, or enable h2 in the proxy in front of it",
             )
         if reason := _why_closed(session, _GREETINGS[protocol]):
             raise _refusal(where, spec.credentials, reason)
@@ -71,7 +71,7 @@ def require_plain_text(spec: TargetSpec, address: str) -> None:
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(connection, server_hostname=host).close()
     except ssl.SSLCertVerificationError as error:
         raise TargetError(
-            f"{spec.kind} at {address} speaks TLS, and the target asks for plain text",
+            f"{spec.kind} at {address} speaks TLS, but the target asks for plain text",
             "add ?ca=FILE, and cert=FILE,key=FILE if it wants a client certificate",
         ) from error
     except OSError:

@@ -141,7 +141,7 @@ class LocalZookeeper(LocalCluster):
         if waiting:
             return f"{', '.join(waiting)} not serving"
         leaders = sum(state in ("leader", "standalone") for state in states.values())
-        return "" if leaders == 1 else f"{leaders} members say that they lead"
+        return "" if leaders == 1 else f"{leaders} members report being the leader"
 
     def leader_address(self) -> str | None:
         """The first member that leads or stands alone."""
@@ -157,7 +157,7 @@ class LocalZookeeper(LocalCluster):
     def timeouts(self) -> str:
         """syncLimit x tickTime; a connection that closes is noticed at once."""
         limit_s = self.spec.tick_ms * self.spec.sync_ticks / 1000
-        return f"tickTime {self.spec.tick_ms:,} ms, silent members given up after {limit_s:g} s"
+        return f"tickTime {self.spec.tick_ms:,} ms, silent members dropped after {limit_s:g} s"
 
     def describe_kind(self) -> dict[str, Any]:
         """heap_bytes, the JVM, and each member's zoo.cfg."""

@@ -27,7 +27,7 @@ def test_addresses_that_people_write(text: str, host: str, port: int) -> None:
 @pytest.mark.parametrize(
     ("text", "why"),
     [("::1:2379", r"\[::1\]:2379"), ("https://h:1", "TLS")]
-    + [(text, "is no host:port") for text in ("h", "h:x", ":1", "h:65536", "h:²", "")],
+    + [(text, "is not a valid host:port") for text in ("h", "h:x", ":1", "h:65536", "h:²", "")],
 )
 def test_others_are_refused_with_the_reason(text: str, why: str) -> None:
     with pytest.raises(ValueError, match=why):

@@ -133,7 +133,7 @@ def test_nobody_answers(capfd: pytest.CaptureFixture[str]) -> None:
         asked = connect("zookeeper", [where], timeout_s=0.3)
         with pytest.raises(AdminError, match=f"no ZooKeeper answers at {where} within 0.3 s"):
             asked.count_keys("kvbench/")
-        with pytest.raises(AdminError, match=f"no ZooKeeper at {where} says its status"):
+        with pytest.raises(AdminError, match=f"no ZooKeeper at {where} reports its status"):
             asked.leader_address()
         asked.close()
     assert capfd.readouterr() == ("", "")

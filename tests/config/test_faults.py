@@ -64,9 +64,9 @@ REFUSED = {
     'at_s = 5\nphase = "measur"': r'faults.0.phase is "measur", which does not exist; did you mean "measure"',
     'at_s = 5\nwhom = "majority"': "a majority killed would never be undone",
     'at_s = 5\nfor_s = 25\nwhom = "all"\nwhat = "pause"': "all members paused would never be undone",
-    'at_s = 5\nfor_s = 5\nwhat = "hand-over"': "means nothing with hand-over",
+    'at_s = 5\nfor_s = 5\nwhat = "hand-over"': "does not apply to hand-over",
     'at_s = 5\nfolder = "empty"': 'can be "empty" for one member',
-    "at_s = 5\nshare = 0.2": r'means nothing with "kill"; "slow" uses it',
+    "at_s = 5\nshare = 0.2": r'does not apply to "kill"; "slow" uses it',
     'at_s = 5\nfor_s = "3s"': "write the number alone, in s",
 }
 

@@ -30,7 +30,7 @@ def test_pods_request_what_the_file_says(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("pods", "said"),
     [
-        ("requests = {gpu = 1}", r":4: .*gpu is no resource"),
+        ("requests = {gpu = 1}", r":4: .*gpu is not a known resource"),
         ('requests = {memory = "5GB"}', r"did you mean \"5G\""),
         ("cuont = 3", r":4: unknown key .*did you mean \"count\""),
         (

@@ -50,16 +50,16 @@ def test_a_node_may_die_again_once_it_is_back(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("event", "said"),
     [
-        ("at_s = 1\nnodes = 11", r"mine.toml:17: events.0.nodes is 11, and there are only 10"),
+        ("at_s = 1\nnodes = 11", r"mine.toml:17: events.0.nodes is 11, but there are only 10"),
         ("at_s = 1\nnodes = 10", "leaves no node"),
         ("at_s = 1\nnodes = 0", "has to be at least 1"),
-        ('at_s = 1\nnodes = ["nod-1"]', "is no node and no"),
+        ('at_s = 1\nnodes = ["nod-1"]', "is neither a node nor a"),
         ('at_s = 1\nnodes = "many"', "give a number, a share"),
         ("at_s = 1", "nodes is missing"),
         ("nodes = 1", "at_s is missing"),
-        ("at_s = 20\nnodes = 1", "the run is over after 20 s"),
+        ("at_s = 20\nnodes = 1", "the run ends after 20 s"),
         ("at_s = 5\nnodes = 1\ntolerate_s = 300", "would be replaced 301 s later"),
-        ('at_s = 1\nwhat = "join"\nfor_s = 1\nnodes = 1', 'for_s means nothing with what = "join"'),
+        ('at_s = 1\nwhat = "join"\nfor_s = 1\nnodes = 1', 'for_s does not apply to what = "join"'),
         ('at_s = 1\nwhat = "kill-scheduler"\nnodes = 1', "nodes means nothing"),
         ('at_s = 19\nfor_s = 5\nwhat = "kill-scheduler"', "there would be no scheduler"),
         ('at_s = 1\nwhat = "fall"', 'cannot be "fall"'),
@@ -75,7 +75,7 @@ def test_members_of_the_store_break_as_in_other_workloads(tmp_path: Path) -> Non
     path.write_text(CLUSTER + "[[faults]]\nat_s = 3\nfor_s = 2\n")
     (fault,) = load_for_run(str(path)).faults
     assert (fault.phase, fault.title, fault.until_s) == ("measure", "leader killed", 5)
-    with pytest.raises(ConfigError, match="is over after 20 s"):
+    with pytest.raises(ConfigError, match="ends after 20 s"):
         load_for_run(str(path), ["faults.0.at_s=30"])
 
 
@@ -87,5 +87,5 @@ def test_two_schedulers_are_not_killed_at_once(tmp_path: Path) -> None:
 
 def test_domains_that_come_later_are_refused_where_pods_are_spread_over_them(tmp_path: Path) -> None:
     spread = 'at_s = 9\nwhat = "join"\nnodes = ["spare"]\n[[pods.topologySpreadConstraints]]\n'
-    with pytest.raises(ConfigError, match="would bring new values of"):
+    with pytest.raises(ConfigError, match="would add new values of"):
         load(tmp_path, spread + 'topologyKey = "kubernetes.io/hostname"\nlabelSelector = {}')

@@ -135,9 +135,10 @@ def test_what_kvbenchs_schedulers_lack_is_named_and_kubernetes_gets_it(config: P
 @pytest.mark.parametrize(
     ("wanted", "change", "what"),
     [
-        ("", ("", ""), r"say which of its workloads:\n.*#Spreading/5Nodes\n"),
+        ("", ("", ""), r"choose one of its workloads:\n.*#Spreading/5Nodes\n"),
         ("Spreading/5nodes", ("", ""), 'did you mean "Spreading/5Nodes"'),
-        ("Spreading/5Nodes", ("opcode: createNodes", "opcode: createNode"), r':6: kvbench does not do "createNode"'),
+        ("Spreading/5Nodes", ("opcode: createNodes", "opcode: createNode"), ":6: kvbench does not support"
+         ' "createNode"'),
         ("", (CONFIG, "# nothing"), "is empty"),
         ("Spreading/5Nodes", ("count: 4", "steadyState: true"), 'duration has to be a time such as "10s"'),
         ("Spreading/5Nodes", ("nodes: 5,", "nodes: 500000,"), "the limit is 100,000"),

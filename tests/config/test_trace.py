@@ -70,13 +70,13 @@ def test_the_way_in_which_a_file_was_saved_makes_no_difference(tmp_path: Path, s
 @pytest.mark.parametrize(
     ("before", "after", "said"),
     [
-        ("p2,6000", "p2,six", r':3: cpu_milli "six" is no whole number; --set trace.skip_broken_rows=true'),
+        ("p2,6000", "p2,six", r':3: cpu_milli "six" is not a whole number; --set trace.skip_broken_rows=true'),
         ("p2,6000", "p2,", r":3: cpu_milli is empty"),
         ("p2,6000", '"p2","6,000"', r'"6,000" may be 6 or 6000: write it without separators'),
         ("427061,12902960", "4.27E+05,12902960", r"was shortened by a spreadsheet"),
-        ("p2,6000", "p0,6000", r':3: "p0" is in line 2, too'),
-        ("1,460", "1,4600", r"gpu_milli has to be 1 to 1,000, is 4,600"),
-        ("G2|T4", "G2|T5", r'gpu_spec names "T5", which no node has; known are: G2, T4'),
+        ("p2,6000", "p0,6000", r':3: "p0" also appears in line 2'),
+        ("1,460", "1,4600", r"gpu_milli has to be 1 to 1,000, not 4,600"),
+        ("G2|T4", "G2|T5", r'gpu_spec names "T5", which no node has; valid choices: G2, T4'),
         ("p2,6000,", "p2,6000,0,0,", r":3: has 13 values for 11 columns"),
     ],
 )
@@ -92,8 +92,8 @@ def test_a_broken_row_is_named_and_the_rest_kept_on_request(tmp_path: Path, befo
     ("pods", "said"),
     [
         (PODS.replace("gpu_milli", "gpu_mili"), r':1: the column "gpu_milli" is missing; did you mean "gpu_mili"\?'),
-        ("once upon a time\n", r"has no row with the names of its columns, which are name, cpu_milli"),
-        ("", r"has no row with the names of its columns"),
+        ("once upon a time\n", r"has no header row; the expected columns are name, cpu_milli"),
+        ("", r"has no header row"),
         (PODS.split("\n")[0], r"has no pod"),
         (PODS.replace("p0", "p\u00fc").encode("latin-1"), r":2: is not UTF-8 text"),
         (PODS.replace("name,cpu_milli", "name,cpu_milli,cpu_milli"), r'has the column "cpu_milli" twice'),

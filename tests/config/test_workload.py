@@ -102,7 +102,7 @@ def test_a_legacy_code_page_is_refused_with_line_and_remedy(tmp_path: Path) -> N
 
 
 def test_a_file_without_end_is_refused() -> None:
-    with pytest.raises(ConfigError, match="/dev/zero: is longer than 1 MiB, so it is no workload"):
+    with pytest.raises(ConfigError, match="/dev/zero: is larger than 1 MiB, the limit for a workload"):
         load_workload("/dev/zero")
 
 
@@ -163,11 +163,11 @@ def test_a_weight_given_in_short_can_get_options(tmp_path: Path) -> None:
     ("old", "new", "message"),
     [
         ("clients = 10", "client = 10", 'mine.toml:5: unknown key "load.client"; did you mean "clients"?'),
-        ("clients = 10", "clients = 0", "mine.toml:5: load.clients has to be at least 1, is 0"),
-        ("clients = 10", 'clients = "10"', 'mine.toml:5: load.clients has to be a number, is "10"'),
-        ("clients = 10", "clients = 2.5", "mine.toml:5: load.clients has to be a whole number, is 2.5"),
-        ("clients = 10", "clients = true", "mine.toml:5: load.clients has to be a number, is true"),
-        ("clients = 10", "clients = nan", "mine.toml:5: load.clients has to be a number, is nan"),
+        ("clients = 10", "clients = 0", "mine.toml:5: load.clients has to be at least 1, not 0"),
+        ("clients = 10", 'clients = "10"', 'mine.toml:5: load.clients has to be a number, not "10"'),
+        ("clients = 10", "clients = 2.5", "mine.toml:5: load.clients has to be a whole number, not 2.5"),
+        ("clients = 10", "clients = true", "mine.toml:5: load.clients has to be a number, not true"),
+        ("clients = 10", "clients = nan", "mine.toml:5: load.clients has to be a number, not nan"),
         ("connections = 5", "connections = 20", "mine.toml:6: load.connections cannot be: 20 connections for"),
         ("[load]", "clients = 5\n[load]", 'mine.toml:4: unknown key "clients"; did you mean "load.clients"?'),
         ("[keys]", "[kyes]", 'mine.toml:8: unknown key "kyes"; did you mean "keys"?'),
@@ -191,10 +191,14 @@ def test_a_weight_given_in_short_can_get_options(tmp_path: Path) -> None:
         ),
         ("put = 3", "putt = 3", 'mine.toml:16: unknown key "operations.putt"; did you mean "put"?'),
         ("put = 3", "watch = 3", "mine.toml:16: operations.watch is not sent by the mix"),
-        ("put = 3", "put = -3", "mine.toml:16: operations.put.weight has to be at least 0, is -3"),
+        ("put = 3", "put = -3", "mine.toml:16: operations.put.weight has to be at least 0, not -3"),
         ("put = 3", "put = { weight = 1, limit = 3 }", 'mine.toml:16: unknown key "operations.put.limit"'),
         ("put = 3\nrange = { weight = 1, limit = 7 }", "put = 0", "mine.toml:16: operations.put and all other weights"),
-        ("put = 3", "txn = { weight = 1, keys = 129 }", "mine.toml:16: operations.txn.keys can be at most 128, is 129"),
+        (
+            "put = 3",
+            "txn = { weight = 1, keys = 129 }",
+            "mine.toml:16: operations.txn.keys can be at most 128, not 129",
+        ),
         ("duration_s = 2\ncount = 500", "", "mine.toml:24: phases.measure.duration_s and count are both missing"),
         ("duration_s = 2", "duration_s = 2\nrate_ops_s = 5", "mine.toml:27: phases.measure.rate_ops_s means nothing"),
         (
@@ -221,11 +225,15 @@ def test_a_weight_given_in_short_can_get_options(tmp_path: Path) -> None:
         ("[operations]", "[watch]\nkeys = 2000\nwatchers = 1\n[operations]", "mine.toml:16: watch.keys are 2,000"),
         ("[operations]", "[watch]\nconnections = -1\n[operations]", "mine.toml:16: watch.connections has to be"),
         ("size_bytes = 100", "size_bytes = 8\n[watch]\nwatchers = 1", "mine.toml:13: values.size_bytes has to be"),
-        ("size_bytes = 32", 'size_bytes = "32"', 'mine.toml:10: keys.size_bytes has to be a number, is "32": write 32'),
+        (
+            "size_bytes = 32",
+            'size_bytes = "32"',
+            'mine.toml:10: keys.size_bytes has to be a number, not "32": write 32',
+        ),
         (
             "duration_s = 2",
             'duration_s = "2s"',
-            'mine.toml:26: phases.measure.duration_s has to be a number, is "2s": write the number alone, in s',
+            'mine.toml:26: phases.measure.duration_s has to be a number, not "2s": write the number alone, in s',
         ),
         (
             "clients = 10",
@@ -254,9 +262,9 @@ def test_a_mistake_is_named_with_its_place(tmp_path: Path, old: str, new: str, m
         ("load.clients.x=5", '--set load.clients.x=5: "load.clients" is not a table, so it has no key "x"'),
         ("load.clients.x.y=5", '--set load.clients.x.y=5: "load.clients" is not a table'),
         ("load.connections=11", "--set load.connections=11: load.connections cannot be: 11 connections for 10 clients"),
-        ("load.clients=1,000", '--set load.clients=1,000: load.clients has to be a number, is "1,000": write 1000'),
+        ("load.clients=1,000", '--set load.clients=1,000: load.clients has to be a number, not "1,000": write 1000'),
         ("keys.count=10000000000000000000", "--set keys.count=10000000000000000000: keys.count can be at most"),
-        ("load=5", "--set load=5: load has to be a table, is 5"),
+        ("load=5", "--set load=5: load has to be a table, not 5"),
         ("phases=[1]", "--set phases=[1]: phases has to be an array of tables"),
     ],
 )

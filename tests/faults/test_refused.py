@@ -48,8 +48,8 @@ def test_time_outs_are_options_as_their_users_write_them() -> None:
     [
         ("etcd?election=300ms", "too short for a heartbeat every 100 ms"),
         ("raft?heartbeat=fast", "such as heartbeat=100ms"),
-        ("zookeeper?election=1s", "its members find out by ticks"),
-        ("etcd?ticktime=2000", "that is ZooKeeper's name for it"),
+        ("zookeeper?election=1s", "its timeouts are measured in ticks"),
+        ("etcd?ticktime=2000", "that is a ZooKeeper setting"),
         ("zookeeper?synclimit=0", "a number of ticks"),
         ("etcd://h:1?election=1s", "for servers that kvbench starts"),
     ],

@@ -144,7 +144,7 @@ def test_a_file_says_what_options_do_not(tmp_path: Path, capsys: pytest.CaptureF
     ("keys", "said"),
     [
         ('fail = ["thruput:5%"]', 'gate.toml:4: gate.fail thruput:5%: no figure "thruput"'),
-        ("fail = [5]", "gate.toml:4: gate.fail has to be a list of texts, has 5"),
+        ("fail = [5]", "gate.toml:4: gate.fail has to be a list of strings, but contains 5"),
         ('fail = "p99:5%"\nbudget = "soon"', "gate.toml:5: gate.budget soon: write a time"),
         ('fail = "p99:5%"\nmax_pairs = 7', "gate.toml:5: gate.max_pairs 7: a gate evaluates after 6, 8"),
         ('fail = "p99:5%"\nfails = 7', 'gate.toml:5: unknown key "gate.fails"; did you mean "fail"?'),
@@ -196,7 +196,7 @@ def test_a_baseline_that_ends_at_once_is_an_error_with_its_last_words(
     broken = "etcd?name=mine,command=sh -c 'printf \"\\033[31mbad flag\"; exit 4' {port}"
     assert gate("put", "--baseline", broken, "--candidate", "etcd", *FAIL) == ExitCode.TARGET_FAILED
     said = capsys.readouterr()
-    assert "mine: member m1 ended while starting (exit code 4)" in said.err
+    assert "mine: member m1 exited while starting (exit code 4)" in said.err
     assert "\nbad flag\n" in said.err and "\x1b" not in said.err
     assert said.out == ""
 

@@ -129,7 +129,7 @@ def test_a_benchmark_of_kubernetes_own(kubernetes: str, tmp_path: Path) -> None:
 
 def test_a_scheduler_of_ones_own_that_is_none(kubernetes: str, tmp_path: Path) -> None:
     done = run(tmp_path, "my.toml", "--target", f"kubernetes?binary={sys.executable}")
-    assert done.returncode == 3 and "is no kube-scheduler that says its version" in done.stderr
+    assert done.returncode == 3 and "is not a kube-scheduler that reports its version" in done.stderr
 
 
 def test_what_the_api_server_refuses_is_told(kubernetes: str, tmp_path: Path) -> None:

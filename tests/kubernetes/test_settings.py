@@ -44,7 +44,7 @@ def test_a_configuration_of_ones_own_counts_instead(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("text", "what"),
-    [("kind: Pod", "is no KubeSchedulerConfiguration"), ("a: [", "is no YAML"), ("", "is no KubeScheduler")],
+    [("kind: Pod", "is no KubeSchedulerConfiguration"), ("a: [", "is not valid YAML"), ("", "is no KubeScheduler")],
 )
 def test_what_is_no_configuration(tmp_path: Path, text: str, what: str) -> None:
     path = tmp_path / "mine.yaml"

@@ -15,14 +15,14 @@ GIB = 1 << 30
 def test_answers_that_cost_a_member_much() -> None:
     assert costly_answers({"m1": 9_000_000, "m2": 0}, 1.0) == []
     (warning,) = costly_answers({"m1": 9_000_000, "m2": 400_000_000}, 1.0)
-    assert warning.startswith("telling its counters takes m2 400 ms of CPU time")
+    assert warning.startswith("reporting its counters takes m2 400 ms of CPU time")
     assert len(costly_answers({"m1": 9_000_000, "m2": 0}, 0.1)) == 1
 
 
 def test_a_limit_that_holds_servers_back() -> None:
     assert held_back(0.0, 0.5, 30.0) == held_back(0.2, 0.5, 30.0) == []
     (warning,) = held_back(12.0, 0.5, 30.0)
-    assert "limit of 0.5 cores held servers and client back for 12.0 s" in warning
+    assert "limit of 0.5 cores throttled servers and client for 12.0 s" in warning
 
 
 def test_memory_that_is_too_small_for_the_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

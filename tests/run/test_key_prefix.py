@@ -42,6 +42,6 @@ def test_the_talks_keys_do_not_crowd_zookeepers_root(kvbench: Callable[..., Comm
         client.close()
     command.process.terminate()
     assert command.finish()[0] == 130
-    assert "the keys lie below the znode /kvbench" in command.text
+    assert "the keys are stored below the znode /kvbench" in command.text
     (run,) = summary_of(command)["runs"]
     assert run["target"]["keys_below"] == "/kvbench"

@@ -78,7 +78,7 @@ def test_a_prefix_that_no_znode_can_have_is_refused_on_zookeeper_alone(prefix: s
     plan = load_workload("put", [f"keys.prefix={prefix}"]).plan
     etcd, zookeeper = checks.parse_targets(["etcd", "zookeeper"])
     checks.check_plan(plan, etcd)
-    with pytest.raises(ConfigError, match=r"--target zookeeper: keys.prefix .* is no path on ZooKeeper"):
+    with pytest.raises(ConfigError, match=r"--target zookeeper: keys.prefix .* is not a valid ZooKeeper path"):
         checks.check_plan(plan, zookeeper)
 
 
@@ -164,7 +164,7 @@ def test_the_limit_on_open_files_is_raised_or_named() -> None:
         "allow_connections(1000)\n"
     )
     found = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False, cwd=ROOT)
-    assert "1,000 connections need 1,128 open files, and this process may have 1,024" in found.stderr
+    assert "1,000 connections need 1,128 open files, but this process is limited to 1,024" in found.stderr
 
 
 def test_bytes_are_bounded_by_counts_only() -> None:

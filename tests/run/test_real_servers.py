@@ -130,7 +130,7 @@ def test_a_server_that_dies_ends_the_run_with_what_it_had(kvbench: Start, kind: 
     (run,) = summary_of(command)["runs"]
     assert run["end_reason"] == "failed" and run["operations"]["put"]["completed"] > 0
     assert sum(run["operations"]["put"]["errors"].values()) > 0
-    assert any("ended by itself" in warning for warning in run["warnings"])
+    assert any("exited unexpectedly" in warning for warning in run["warnings"])
     artifact = read(command.out / run["artifact"])
     assert any(event["kind"] == "member_died" for event in artifact.events)
 
@@ -179,7 +179,7 @@ def test_a_second_interrupt_does_not_wait_for_a_server_that_hangs(kvbench: Start
     command.wait_for_phase("measure")
     leading(command).suspend()
     command.process.send_signal(signal.SIGINT)
-    command.wait_for("once more: do not wait")
+    command.wait_for("interrupt again to stop waiting")
     command.process.send_signal(signal.SIGINT)
     code, _ = command.finish()
     assert code == ExitCode.INTERRUPTED, command.text

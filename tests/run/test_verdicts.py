@@ -14,7 +14,7 @@ RIGHT = Checked(
     duration_s=1.94, history_bytes=96_300_000, history_cpu_ns_per_operation=61.6,
 )  # fmt: skip
 CHECKED = "1,203,882 operations checked in 1.9 s"
-COST = "(keeping their history took 96.3 MB, and 62 ns of CPU time each)"
+COST = "(recording their history took 96.3 MB, and 62 ns of CPU time each)"
 
 
 @pytest.mark.parametrize(

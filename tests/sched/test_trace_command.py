@@ -38,12 +38,12 @@ def test_pods_left_over_are_counted_by_policy(folder: str, capsys: pytest.Captur
     assert main([*command, "--set", "trace.policies=least-allocated", "--set", "trace.offline_rounds=0"]) == 0
     out = capsys.readouterr().out
     assert "least-allocated" in out and "most-allocated" not in out and "offline" not in out
-    assert '"x" is no whole number' in out
+    assert '"x" is not a whole number' in out
 
 
 def test_what_cannot_be_meant_ends_with_code_2(folder: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["schedule", "pods-openb", "--trace", folder]) == 2
-    assert ':5: cpu_milli "x" is no whole number; --set trace.skip_broken_rows=true' in capsys.readouterr().err
+    assert ':5: cpu_milli "x" is not a whole number; --set trace.skip_broken_rows=true' in capsys.readouterr().err
     assert main(["schedule", "pods-openb", "--trace", folder, "--engine", "kvbench"]) == 2
     assert "a trace is placed by policies" in capsys.readouterr().err
     assert main(["schedule", "pods-spread", "--trace", folder]) == 2

@@ -45,7 +45,7 @@ def refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
         ({"targets": 'targets = ["etdc"]'}, "mine.toml:3: etdc: unknown target 'etdc': did you mean 'etcd'?"),
         ({"targets": "targets = 5"}, "unknown target '5'"),
         ({"more": "replicate = 3"}, 'unknown key "replicate"; did you mean "replicates"?'),
-        ({"more": 'replicates = "5"'}, "has to be a number, is \"5\": write 5"),
+        ({"more": 'replicates = "5"'}, "has to be a number, not \"5\": write 5"),
         ({"more": "replicates = 0"}, "has to be at least 1"),
         ({"more": 'set = ["load.client=5"]'}, 'did you mean "clients"?'),
         ({"more": 'figures = ["p98"]'}, 'figures cannot have "p98"; did you mean "p99"?'),
@@ -55,7 +55,7 @@ def refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
         ({"main": '[main]\nfigure = "p99"\noperation = "get"'}, 'main.operation cannot be "get" in put, measure'),
         ({"main": '[main]\nfigure = "p99"\ncompare = "variants"'}, "of which there is only one"),
         ({"variants": '[[variants]]\nname = "a"\n[[variants]]\nname = "b"'}, '"b" does the same as "a"'),
-        ({"variants": '[[variants]]\nname = "big"\noptions = "heap=2g"'}, "etcd, big: heap= makes no sense for etcd"),
+        ({"variants": '[[variants]]\nname = "big"\noptions = "heap=2g"'}, "etcd, big: heap= does not apply to etcd"),
         ({"question": 'question = “What?”'}, "typographic quote"),
     ],
 )  # fmt: skip

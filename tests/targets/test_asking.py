@@ -58,8 +58,8 @@ def test_a_server_that_never_answers_is_not_waited_for(silent_server: str) -> No
 
 
 def test_why_a_server_does_not_answer(silent_server: str) -> None:
-    assert "says nothing that can be understood" in asking.why_no_answer(silent_server)
-    assert asking.why_no_answer(silent_server, ssl.create_default_context()) == "nothing within 1 s"
+    assert "sends no valid response" in asking.why_no_answer(silent_server)
+    assert asking.why_no_answer(silent_server, ssl.create_default_context()) == "no response within 1 s"
     assert asking.why_no_answer("nobody.invalid:1") != ""
 
 

@@ -62,7 +62,7 @@ def test_both_programs_are_built_and_found(empty_cache: Path, go: Callable[[str]
 
 def test_programs_of_another_version_are_refused(empty_cache: Path, go: Callable[[str], Path]) -> None:
     go("1.36.0")
-    with pytest.raises(TargetError, match=r"kubernetes 1\.37\.2 says it is 1\.36\.0"):
+    with pytest.raises(TargetError, match=r"kubernetes 1\.37\.2 reports version 1\.36\.0"):
         servers.install("kubernetes@1.37.2")
     assert servers.find_all("kubernetes") == []
 

@@ -133,14 +133,14 @@ def test_a_port_taken_in_between_is_replaced(start: Start, monkeypatch: pytest.M
 def test_a_data_folder_that_is_there_already_is_not_touched(tmp_path: Path, newest_etcd: object) -> None:
     (tmp_path / "m1").mkdir()
     (tmp_path / "m1" / "precious").touch()
-    with pytest.raises(TargetError, match="is there already"):
+    with pytest.raises(TargetError, match="already exists"):
         launch.start(parse_target("etcd"), tmp_path)
     assert (tmp_path / "m1" / "precious").exists()
 
 
 def test_what_a_version_cannot_do_is_refused_before_the_start(script: Callable[[str, str], Path]) -> None:
     script("etcd", 'echo "etcd Version: 3.4.9"')
-    with pytest.raises(TargetError, match=r"etcd 3\.4\.9 cannot do fsync=off") as caught:
+    with pytest.raises(TargetError, match=r"etcd 3\.4\.9 does not support fsync=off") as caught:
         launch.check_startable(parse_target("etcd?version=3.4.9,fsync=off"))
     assert "version=3." in caught.value.remedy or "kvbench servers install etcd@" in caught.value.remedy
 
@@ -171,7 +171,7 @@ def test_waiting_for_a_server_is_said_and_javas_frames_are_left_out(
 
 def test_a_server_that_dies_at_once(script: Callable[[str, str], Path], tmp_path: Path) -> None:
     script("etcd", '[ "$1" = --version ] && echo "etcd Version: 99.0.0" && exit; echo out of cheese; exit 7')
-    with pytest.raises(TargetError, match=r"member m1 ended while starting \(exit code 7\)") as caught:
+    with pytest.raises(TargetError, match=r"member m1 exited while starting \(exit code 7\)") as caught:
         launch.start(parse_target("etcd?version=99.0.0"), tmp_path)
     assert "out of cheese" in caught.value.log_tail
     assert not (tmp_path / "m1").exists()

@@ -22,16 +22,16 @@ def test_a_member_that_compiles_is_said_to(tmp_path: Path) -> None:
     log, doing = tmp_path / "m1.log", "compiling the built-in store, once for this version of kvbench: 13 s so far"
     target = raft.LocalRaft(parse_target("raft"), raft.built_in(""), tmp_path)
     target.members.append(Member("m1", "127.0.0.1:1", log_path=log))
-    assert target.not_ready_because() == "member m1 does not say that it is healthy"
+    assert target.not_ready_because() == "member m1 does not report healthy"
     log.write_text(f"kvbench: something else\nkvbench: {doing}\n")
     assert target.not_ready_because() == f"member m1 is {doing}"
     log.write_text(f"kvbench: {doing}\nsomething went wrong\n")
-    assert target.not_ready_because() == "member m1 does not say that it is healthy"
+    assert target.not_ready_because() == "member m1 does not report healthy"
 
 
 def test_no_other_version_is_built_in() -> None:
     assert raft.built_in(__version__) == FoundServer("raft", __version__, raft.SOURCE, (Path(sys.executable),))
-    with pytest.raises(TargetError, match=r"has no version 3\.7\.3"):
+    with pytest.raises(TargetError, match=r"version of this kvbench, .*, not 3\.7\.3"):
         raft.built_in("3.7.3")
 
 

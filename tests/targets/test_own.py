@@ -49,13 +49,13 @@ def test_a_commit_is_checked_out_and_built_once(repository: Path) -> None:
     ("target", "what", "said"),
     [
         ("etcd?build='echo no luck; exit 3',binary=x", "ended with exit code 3", "no luck"),
-        ("etcd?commit=HEAD~7,binary=x", "git knows no commit 'HEAD~7'", "fetch-depth: 0"),
-        ("etcd?commit=--help,binary=x", "git knows no commit '--help'", ""),
+        ("etcd?commit=HEAD~7,binary=x", "git cannot find the commit 'HEAD~7'", "fetch-depth: 0"),
+        ("etcd?commit=--help,binary=x", "git cannot find the commit '--help'", ""),
         ("etcd?binary=which", "is not executable", "chmod +x"),
-        ("etcd?build=chmod 755 which,binary=which", "is no etcd that says its version", "command=..."),
-        ("etcd?binary=bin/none", "bin/none does not exist", "the program etcd"),
-        ("zookeeper?binary=.", "holds no ZooKeeper", "folder that its jars are in"),
-        ("etcd?command=./none --port {port}", "there is no program", "build= names the command"),
+        ("etcd?build=chmod 755 which,binary=which", "is not a build of etcd that reports its version", "command=..."),
+        ("etcd?binary=bin/none", "bin/none does not exist", "the etcd binary"),
+        ("zookeeper?binary=.", "does not contain a build of ZooKeeper", "folder with ZooKeeper's jars"),
+        ("etcd?command=./none --port {port}", "there is no program", "add build= with the command"),
         ("etcd?command=./none '{port}%27'", "cannot be split into words", "close its quotes"),
     ],
 )
@@ -77,7 +77,7 @@ def test_two_builds_of_one_program_are_refused(repository: Path) -> None:
 def test_outside_a_repository_there_are_no_commits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("GIT_CEILING_DIRECTORIES", str(tmp_path.parent))
-    with pytest.raises(BuildError, match="is in no git repository"):
+    with pytest.raises(BuildError, match="is not in a git repository"):
         builds.build(parse_target("etcd?commit=main,binary=x"))
 
 
@@ -119,6 +119,6 @@ def test_a_program_of_ones_own_from_a_commit(start: Start, newest_etcd: found.Fo
 
 @pytest.mark.slow
 def test_a_program_that_ends_at_once_is_quoted(repository: Path, tmp_path: Path) -> None:
-    with pytest.raises(TargetError, match="ended while starting") as refused:
+    with pytest.raises(TargetError, match="exited while starting") as refused:
         launch.start(parse_target("etcd?command=sh -c 'echo bad flag; exit 4' {port}"), tmp_path / "run")
     assert "bad flag" in refused.value.log_tail and "exit code 4" in refused.value.what

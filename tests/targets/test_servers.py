@@ -176,7 +176,7 @@ def test_the_wheel_is_unpacked_once(empty_cache: Path, local_index: Path) -> Non
 
 def test_what_says_another_version_is_not_kept(empty_cache: Path, local_index: Path) -> None:
     wheel_with(local_index, '#!/bin/sh\necho "etcd Version: 3.5.2"\n')
-    with pytest.raises(TargetError, match=r"fetched as etcd 3\.5\.1 says it is 3\.5\.2"):
+    with pytest.raises(TargetError, match=r"fetched as etcd 3\.5\.1 reports version 3\.5\.2"):
         servers.install("etcd@3.5.1")
     assert left_in(empty_cache) == []
 

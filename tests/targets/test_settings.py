@@ -32,7 +32,7 @@ def test_what_snapshots_off_costs_depends_on_the_version() -> None:
 
 def test_the_first_etcd_3_4_cannot_switch_fsync_off() -> None:
     assert settings.etcd_fsync("3.4.10", False).flags == ("--unsafe-no-fsync",)
-    with pytest.raises(TargetError, match=r"came with 3\.4\.10") as caught:
+    with pytest.raises(TargetError, match=r"was added in 3\.4\.10") as caught:
         settings.etcd_fsync("3.4.9", False)
     assert "version=" in caught.value.remedy
 

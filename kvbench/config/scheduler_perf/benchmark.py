@@ -102,7 +102,7 @@ def load_benchmark(name: str, settings: Sequence[str] = ()) -> Benchmark:
         raise ConfigError(f"{file}: has no test case with workloads")
     if not wanted:
         listed = "\n  ".join(f"{file}#{each}" for each in found)
-        raise ConfigError(f"{file}: say which of its workloads:\n  {listed}")
+        raise ConfigError(f"{file}: choose one of its workloads:\n  {listed}")
     if wanted not in found:
         raise ConfigError(f'{file}: has no workload "{wanted}"{nearest(wanted, found)}')
     benchmark = _benchmark(path, wanted, *found[wanted], settings)
@@ -165,7 +165,7 @@ class _OperationReader:
         """The operation of a table; for createPodSets, one createPods for each namespace."""
         where, opcode = table.document.where(table.path), str(table.values.get("opcode", ""))
         if opcode not in op.OPERATIONS:
-            raise ConfigError(f'{where}: kvbench does not do "{opcode}"{nearest(opcode, op.OPERATIONS)}')
+            raise ConfigError(f'{where}: kvbench does not support "{opcode}"{nearest(opcode, op.OPERATIONS)}')
         table = self._resolved(replace(table, keys=op.OPERATIONS[opcode]).checked())
         fields = _checked_fields(table)
         count = table.values.get("count", 1) * table.values.get("countMultiplier", 1)

@@ -13,7 +13,7 @@ from kvbench.targets.cache import Progress
 from kvbench.targets.commands import ask, require_tool, run_command
 from kvbench.targets.running import TargetError
 
-REMEDY_NO_APT = "this way exists on Debian and Ubuntu only"
+REMEDY_NO_APT = "this installation method needs Debian or Ubuntu"
 _DOWNLOAD_REMEDY = (
     "see the lines above; apt needs network access to a Debian mirror, and `apt-get update` as root first"
 )
@@ -68,7 +68,7 @@ def _pinned(packages: Iterable[str], version: str, what: str, progress: Progress
         full = package_version(package, version)
         if not full:
             raise TargetError(
-                f"apt knows no package {package} of version {version}",
+                f"apt cannot find the package {package} of version {version}",
                 "`apt-get update` as root if the package lists are old; Debian 12 has etcd 3.4.23 and ZooKeeper 3.8.0",
             )
         pinned.append(f"{package}={full}")

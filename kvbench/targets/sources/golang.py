@@ -14,10 +14,10 @@ from kvbench.targets.cache import Progress
 from kvbench.targets.commands import ask, require_tool, run_command
 from kvbench.targets.running import TargetError
 
-REMEDY_NO_GO = "install Go from its own site (Debian 12's golang-go, 1.19, builds no etcd from 3.5.15 on)"
+REMEDY_NO_GO = "install Go from its own site (Debian 12's golang-go, 1.19, cannot build etcd 3.5.15 or later)"
 _NOISE = "  go: added "
 """What `go get` says of each of a hundred modules that the one wanted needs."""
-REMEDY = "see the lines above; is `go` without network access, or short of disk (it takes about 2 GB)?"
+REMEDY = "see the lines above; `go` needs network access and about 2 GB of disk space"
 _WANTED_GO = re.compile(r"(?:requires [Gg]o (?:>= )?|invalid go version ')(\d+\.\d+[.\d]*)")
 """How Go says that a module is for a later Go; up to 1.20 it only trips over the version's form."""
 

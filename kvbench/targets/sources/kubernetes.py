@@ -39,7 +39,7 @@ def install_kubernetes(version: str, product: Path, scratch: Path, progress: Pro
 
     with naming_the_go_needed(go, wanted):
         run("go mod init", "mod", "init", "kvbench.invalid/build")
-        progress(f"fetching {MODULE}@v{version} and what it needs")
+        progress(f"fetching {MODULE}@v{version} and its dependencies")
         what = f"fetching {wanted}"
         described = run(what, "list", "-m", "-f", "{{.GoMod}}", f"{MODULE}@v{version}", say=silent)
         run(what, "mod", "edit", *replacements(Path(described[-1]).read_text(encoding="utf-8"), version))

@@ -24,7 +24,7 @@ def install_zookeeper_jars(version: str, product: Path, scratch: Path, progress:
     mvn = require_tool("mvn", f"fetching ZooKeeper {version}", REMEDY_NO_MAVEN)
     require_tool("java", "running Maven and ZooKeeper", "install a Java runtime (Debian: apt install default-jre)")
     (scratch / "pom.xml").write_text(_pom(version))
-    progress(f"fetching ZooKeeper {version} and what it needs, with Maven")
+    progress(f"fetching ZooKeeper {version} and its dependencies with Maven")
     command = [
         mvn,
         "--batch-mode",

@@ -37,8 +37,8 @@ def install_wheel(version: str, product: Path, scratch: Path, progress: Progress
         )
     if importlib.util.find_spec("pip") is None:
         raise TargetError(
-            f"{sys.executable} has no pip, which downloading the wheel {PACKAGE} needs",
-            f"{sys.executable} -m ensurepip (Debian: apt install python3-venv, then make the environment again)",
+            f"{sys.executable} has no pip, which is needed to download the wheel {PACKAGE}",
+            f"{sys.executable} -m ensurepip (Debian: apt install python3-venv, then recreate the environment)",
         )
     progress(f"downloading the wheel {PACKAGE} {version}")
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
