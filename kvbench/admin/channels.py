@@ -80,7 +80,7 @@ _MEANINGS: tuple[tuple[str, str, str], ...] = (
     ),
     (
         "tsi_data_corrupted",
-        "it refuses this client: the client certificate is missing or not accepted",
+        "it refuses this client: it asks for a client certificate that it trusts",
         "give a client certificate that the server's authority signed, and its key (cert=, key=)",
     ),
     ("wrong_version_number", "it does not speak TLS", _NO_TLS),

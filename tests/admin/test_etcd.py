@@ -222,7 +222,7 @@ def test_plain_text_to_a_tls_server(tls_address: str) -> None:
 
 def test_tls_to_a_plain_server(address: str, certificates: Certificates) -> None:
     error = refusal("etcd", address, of_client(certificates))
-    assert "does not speak TLS" in str(error) or "does not speak TLS" in str(error)
+    assert "does not speak TLS" in str(error)
     assert "leave the TLS files out" in error.remedy
 
 

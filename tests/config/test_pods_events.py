@@ -60,7 +60,7 @@ def test_a_node_may_die_again_once_it_is_back(tmp_path: Path) -> None:
         ("at_s = 20\nnodes = 1", "the run ends after 20 s"),
         ("at_s = 5\nnodes = 1\ntolerate_s = 300", "would be replaced 301 s later"),
         ('at_s = 1\nwhat = "join"\nfor_s = 1\nnodes = 1', 'for_s does not apply to what = "join"'),
-        ('at_s = 1\nwhat = "kill-scheduler"\nnodes = 1', "nodes means nothing"),
+        ('at_s = 1\nwhat = "kill-scheduler"\nnodes = 1', "nodes does not apply"),
         ('at_s = 19\nfor_s = 5\nwhat = "kill-scheduler"', "there would be no scheduler"),
         ('at_s = 1\nwhat = "fall"', 'cannot be "fall"'),
     ],
