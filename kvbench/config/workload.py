@@ -91,6 +91,8 @@ def effective(workload: Workload) -> dict[str, Any]:
     # Only what is set: results of versions without these keys stay comparable.
     if workload.plan.rules != Rules():
         plan["rules"] = rules
+    if replay := plan.pop("replay"):
+        plan["replay"] = {"sha256": replay["sha256"], "speed": replay["speed"]}
     if not workload.plan.max_rate_ops_s:
         plan.pop("max_rate_ops_s")
     if workload.faults:

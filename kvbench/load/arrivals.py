@@ -19,7 +19,7 @@ from enum import IntEnum
 from typing import TypedDict
 
 from kvbench.jit import kernel
-from kvbench.jit.records import Float64, Int64, Table, new_table
+from kvbench.jit.records import Float64, Int64, Numbers, Table, new_table
 from kvbench.load import random_streams
 from kvbench.load.load_records import NEVER_NS
 from kvbench.load.plan import Phase
@@ -34,9 +34,11 @@ class Arrival(IntEnum):
     SCHEDULE = 1
     """Due when the integral of the rate comes to the index: constant, ramp, steps."""
     POISSON = 2
+    LISTED = 3
+    """Request i is due at the start of stretch i."""
 
 
-CLOSED, SCHEDULE, POISSON = int(Arrival.CLOSED), int(Arrival.SCHEDULE), int(Arrival.POISSON)
+CLOSED, SCHEDULE, POISSON, LISTED = (int(each) for each in Arrival)
 
 
 class Stretch(TypedDict):
@@ -70,6 +72,14 @@ def new_arrival(phase: Phase, seed: int) -> Table[Stretch]:
     each_s = phase.duration_s / len(rates)
     steps = [(each_s, rate, rate) for rate in rates]
     return _stretches(SCHEDULE, seed, [*steps, (math.inf, rates[-1], rates[-1])])
+
+
+def listed_arrival(offsets_ns: Numbers) -> Table[Stretch]:
+    """A schedule with one request at each of these times, which are sorted and not empty."""
+    arrival = new_table(Stretch, len(offsets_ns))
+    arrival["kind"] = LISTED
+    arrival["start_ns"] = offsets_ns
+    return arrival
 
 
 def _check(phase: Phase) -> None:
@@ -148,6 +158,8 @@ def next_due_ns(arrival: Table[Stretch], index: int, previous_due_ns: int, start
         return start_ns + offset if offset < NEVER_NS else NEVER_NS
     if kind == POISSON:
         return previous_due_ns + poisson_gap_ns(int(arrival[0]["key"]), index, float(arrival[0]["rate_ops_s"]))
+    if kind == LISTED:
+        return start_ns + int(arrival[index]["start_ns"]) if index < len(arrival) else NEVER_NS
     return previous_due_ns
 
 

@@ -71,7 +71,8 @@ class Phase:
     duration_s: float = 0.0
     measured: bool = True
     arrival: str = "closed"
-    """"closed", or open: "constant", "poisson", "ramp" (rates: first and last), "steps" (rates: one per step)."""
+    """"closed", or open: "constant", "poisson", "ramp" (rates: first and last), "steps" (rates: one per step),
+    RECORDED (rates: the mean)."""
     rates_ops_s: tuple[float, ...] = ()
     operations: tuple[Operation, ...] = ()
     """Empty: the plan's mix. A preload has its own, INSERTs of every key in order."""
@@ -99,6 +100,21 @@ class Rules:
     """Pause before a request is sent again."""
     deadline_s: float = 1.0
     """Later answers do not count as goodput."""
+
+
+RECORDED = "recorded"
+"""The arrival and the key distribution of a replay."""
+
+
+@dataclass(frozen=True)
+class Replay:
+    """A recording to send in place of the mix."""
+
+    path: str
+    sha256: str
+    speed: float
+    directories: int
+    """Parents of its keys, which ZooKeeper needs."""
 
 
 @dataclass(frozen=True)
@@ -135,6 +151,7 @@ class Plan:
     rules: Rules = Rules()
     check: bool = False
     """Whether to keep a history of all requests, from which the run can say whether anything was lost."""
+    replay: Replay | None = None
 
     @property
     def pace_ns(self) -> int:

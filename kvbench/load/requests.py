@@ -4,7 +4,7 @@ from kvbench.client.dispatch import ETCD
 from kvbench.client.etcd_receive import SUMMED
 from kvbench.jit import kernel
 from kvbench.jit.records import Numbers
-from kvbench.load import history, keys, mix, values
+from kvbench.load import history, keys, mix, replay, values
 from kvbench.load.load_records import Request
 from kvbench.load.state import Loop
 from kvbench.ops.kinds import (
@@ -64,6 +64,12 @@ def choose(loop: Loop, slot: int, scheduled_ns: int) -> None:
     request = loop.requests[slot]
     index = int(phase["index"])
     phase["index"] += phase["shares"]
+    request["scheduled_ns"] = scheduled_ns
+    request["sent_ns"] = 0
+    request["index"] = index
+    if replay.is_active(loop.choices.script):
+        replay.choose(loop.choices.script, request, index)
+        return
     operation = mix.choose(loop.choices.mix, index)
     kind = loop.choices.mix.kinds[operation]
     if LEASE_GRANT <= kind <= LEASE_REVOKE:
@@ -79,9 +85,6 @@ def choose(loop: Loop, slot: int, scheduled_ns: int) -> None:
         key_index = keys.choose(loop.choices.keyspace, index, max(int(phase["newest"]) + 1 - count, 0))
         if key_index >= count:
             key_index = answered_key(loop.touched, key_index, count)
-    request["scheduled_ns"] = scheduled_ns
-    request["sent_ns"] = 0
-    request["index"] = index
     request["key_index"] = key_index
     request["expected"] = 0
     request["operation"] = operation
@@ -209,6 +212,11 @@ def build(loop: Loop, slot: int, now: int) -> int:
     operation["kind"] = kind
     operation["step"] = step
     operation["parent"] = -1
+    if replay.is_active(loop.choices.script):
+        replay.build(loop.choices.script, request, operation, loop.payload, loop.choices.values.key, now)
+        if writes_value(kind, step):
+            touch(loop, key_index)
+        return 1
     if kind != WATCH:
         position = int(request["operation"])
         operation["limit"] = loop.choices.mix.limits[position]

@@ -15,6 +15,7 @@ from kvbench.load.load_records import Line, PhaseState, Request
 from kvbench.load.mix import Mix, new_mix
 from kvbench.load.plan import Phase, Plan
 from kvbench.load.recorder import Recorder
+from kvbench.load.replay import Script, no_script
 from kvbench.load.values import ValueSpace, new_values
 from kvbench.net.net_records import Net
 from kvbench.ops.history import HistoryRow
@@ -29,6 +30,7 @@ class Choices(NamedTuple):
     values: ValueSpace
     mix: Mix
     arrival: Table[Stretch]
+    script: Script
 
 
 @bundle
@@ -84,4 +86,5 @@ def new_choices(plan: Plan, phase: Phase, listed: Numbers | None = None) -> Choi
         values=new_values(plan.values, plan.seed),
         mix=new_mix(phase.operations or plan.operations, plan.seed),
         arrival=new_arrival(phase, plan.seed),
+        script=no_script(),
     )
