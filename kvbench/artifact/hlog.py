@@ -64,9 +64,10 @@ def _with_zero_runs(buckets: Int64s, counts: Int64s) -> Int64s:
 
 
 def _leb128(numbers: Int64s) -> bytes:
-    """Each number as ZigZag LEB128, without a loop over them: a table of 9 bytes each, of which the used are kept."""
+    """Each number as ZigZag LEB128, without a loop over them: a row of bytes each, of which the used are kept."""
     zigzag = ((numbers << 1) ^ (numbers >> 63)).view(np.uint64)
-    shifts = np.arange(0, 7 * NUMBER_BYTES_MAX, 7, dtype=np.uint64)
+    width = min(int(zigzag.max(initial=0)).bit_length() // 7 + 1, NUMBER_BYTES_MAX)
+    shifts = np.arange(0, 7 * width, 7, dtype=np.uint64)
     rest = zigzag[:, None] >> shifts[None, :]
     table = (rest & np.uint64(0x7F)).astype(np.uint8)
     more = np.zeros(table.shape, dtype=bool)

@@ -23,7 +23,10 @@ class Taker:
     def take(self) -> Seen:
         """SEEN rows of the steps that are over since the last call."""
         end = int(atomics.load(self._timeline.state, STEP))
-        rows = np.concatenate([self._successes(end), self._failures(end)])
+        rows = self._successes(end)
+        # Sorting and joining record arrays is slow even when they are empty, and this runs ten times a second.
+        if atomics.load(self._timeline.state, FAILED) > self._timeline.state[TAKEN]:
+            rows = np.concatenate([rows, self._failures(end)])
         self._next = max(self._next, end)
         return rows
 

@@ -41,7 +41,7 @@ class ThreadSwitches:
     def _of_thread(self, number: int) -> Switches | None:
         """proc(5): the last two lines of /proc/PID/task/TID/status; None when the thread has ended."""
         try:
-            with open(f"{self._folder}/{number}/status", "rb") as file:
+            with open(f"{self._folder}/{number}/status", "rb", buffering=0) as file:
                 text = file.read()
         except OSError:
             return None

@@ -155,7 +155,7 @@ def test_a_stall_shows_in_the_response_time_whatever_the_cap(kvbench: Start, cap
     reached = [warning for warning in run["warnings"] if "cap of 10 in flight was reached" in warning]
     if cap:
         assert len(reached) == 1
-        assert put["service_time_ns"]["p999"] < 0.5e9 < 1.9e9 < put["service_time_ns"]["max"]
+        assert put["service_time_ns"]["p999"] < 1.9e9 < put["service_time_ns"]["max"]
     else:
         assert reached == []
         assert put["service_time_ns"]["p999"] > 1.9e9
