@@ -92,10 +92,10 @@ def governor() -> Finding:
     """The cores' frequency governor."""
     seen = machine.governor()
     if not seen:
-        return Finding("CPU governor", OK, "not shown by this machine (usual on virtual ones)")
+        return Finding("CPU governor", OK, "not exposed (usual on virtual machines)")
     if seen == "performance":
         return Finding("CPU governor", OK, seen)
-    remedy = "speed follows the load: cpupower frequency-set -g performance (as root)"
+    remedy = "clock speed varies with load: cpupower frequency-set -g performance (as root)"
     return Finding("CPU governor", WARN, seen, remedy)
 
 
@@ -114,7 +114,7 @@ def steal_and_load(seconds: float = 0.5) -> Finding:
     if steal > STEAL_WARN:
         return Finding("steal and load", WARN, seen, "repeat and interleave: kvbench run --repeat 10")
     if busy > BUSY_WARN:
-        return Finding("steal and load", WARN, seen, "stop what else runs here (top shows it)")
+        return Finding("steal and load", WARN, seen, "stop other processes (see top)")
     return Finding("steal and load", OK, seen)
 
 
@@ -125,7 +125,7 @@ def swap() -> Finding:
         return Finding("swap", OK, "none")
     seen = f"{size(used.used)} of {size(used.total)} used"
     if used.used > 64 << 20:
-        return Finding("swap", WARN, seen, "free memory and empty it: swapoff -a && swapon -a (as root)")
+        return Finding("swap", WARN, seen, "free memory and empty the swap: swapoff -a && swapon -a (as root)")
     return Finding("swap", OK, seen)
 
 
@@ -144,7 +144,7 @@ def clock() -> Finding:
     """What the clock is read from, and what that costs."""
     seen = machine.clock_source()
     each = cost_ns(time.monotonic_ns)
-    shown = f"{seen or 'unknown'}, {each:.0f} ns a reading from Python"
+    shown = f"{seen or 'unknown'}, {each:.0f} ns per read from Python"
     # Xen's is read without one only where the hypervisor vouches for the processor's counter.
     is_cheap = each < cost_ns(os.getppid) if seen == "xen" else seen.startswith(GOOD_CLOCKS)
     if not seen or is_cheap:
@@ -178,7 +178,7 @@ def wake_up_lag() -> Finding:
         libc.prctl(PR_SET_TIMERSLACK, max(slack_ns, 1), 0, 0, 0)
     p50, p99 = quantile(lags, 0.50), quantile(lags, 0.99)
     seen = f"p50 {p50:.0f} µs, p99 {p99:.0f} µs (timer slack by default {slack_ns / 1000:.0f} µs)"
-    remedy = "wait times will show it: stop what else runs here, or forbid deep sleep (cpupower idle-set -D 0)"
+    remedy = "this adds to wait times: stop other processes, or disable deep sleep (cpupower idle-set -D 0)"
     if p99 > LAG_BAD_US:
         return Finding("wake-up lag", BAD, seen, remedy)
     return Finding("wake-up lag", WARN, seen, remedy) if p99 > LAG_WARN_US else Finding("wake-up lag", OK, seen)
@@ -188,7 +188,7 @@ def memory() -> Finding:
     """Memory for servers and client."""
     found = machine.memory()
     seen = f"{size(found.available_bytes)} free of {size(found.total_bytes)}"
-    remedy = "stop what else uses memory"
+    remedy = "stop other processes that use memory"
     if found.limit_bytes:
         seen += ", the control group's limit"
         remedy = "give the container more memory"
@@ -232,17 +232,17 @@ def sync_time(name: str, folder: Path) -> Finding:
     try:
         times_us = measure_sync(folder)
     except OSError as error:
-        remedy = "use a folder that you may write to (--out)"
+        remedy = "use a writable folder (--out)"
         return Finding(title, BAD, f"cannot be measured: {error.strerror}", remedy)
     p50, p99 = quantile(times_us, 0.50), quantile(times_us, 0.99)
     seen = f"p50 {p50:,.0f} µs, p99 {p99:,.0f} µs ({len(times_us)} appends of {SYNC_BYTES:,} bytes)"
     if p50 < SYNC_TOO_FAST_US:
         state = WARN if name == "results" else OK
-        return Finding(title, state, seen, "this disk does not really sync: results say nothing of one that does")
+        return Finding(title, state, seen, "this disk does not really sync: results do not carry over to one that does")
     if p99 > SYNC_BAD_US:
         return Finding(title, BAD, seen, "stores will stall: use a faster or less busy disk (--out)")
     if p99 > SYNC_SLOW_US:
-        return Finding(title, WARN, seen, "slow: use an SSD, and see that nothing else writes to it")
+        return Finding(title, WARN, seen, "slow: use an SSD, and make sure that nothing else writes to it")
     return Finding(title, OK, seen)
 
 
@@ -319,8 +319,8 @@ def build_tools() -> Finding:
     missing = {"go": "Go (etcd 3.5 and later)", "mvn": "Maven (ZooKeeper 3.9)"}
     lacking = [text for name, text in missing.items() if name not in found]
     if not lacking:
-        return Finding("Go and Maven", OK, "both there")
-    remedy = f"to install newer servers, get {' and '.join(lacking)}; what is found above runs without"
+        return Finding("Go and Maven", OK, "both found")
+    remedy = f"to install newer servers, get {' and '.join(lacking)}; the servers listed above already work"
     return Finding("Go and Maven", WARN, ", ".join(found) or "neither", remedy)
 
 

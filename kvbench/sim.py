@@ -21,7 +21,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--count", type=int, default=500, help="how many seeds")
     parser.add_argument("--jobs", type=int, default=2, help="processes")
-    parser.add_argument("--until-wrong", action="store_true", help="end with the first wrong seed")
+    parser.add_argument("--until-wrong", action="store_true", help="stop at the first failing seed")
     return parser.parse_args(arguments)
 
 

@@ -242,7 +242,7 @@ def _fields(text: str) -> list[str] | None:
         tag, _, text = text[len("Tag=") :].partition(",")
     fields = text.strip().split(",")
     if len(fields) != 4:
-        raise HlogError("not 4 fields behind the tag")
+        raise HlogError("expected 4 fields after the tag")
     return [tag, *fields]
 
 

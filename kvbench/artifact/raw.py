@@ -104,7 +104,7 @@ def read(folder: str | os.PathLike[str], by_second: bool = True, stretches: int 
     manifest = read_json(folder / schema.MANIFEST)
     version = manifest.get("schema", 0)
     if not isinstance(version, int):
-        raise ArtifactError(f"{folder / schema.MANIFEST} is not as kvbench writes it", "take the run's own file again")
+        raise ArtifactError(f"{folder / schema.MANIFEST} is not in kvbench's format", "restore the run's original file")
     if version > schema.VERSION:
         raise NewerSchemaError(
             f"{folder} was written with schema {version}; this kvbench reads up to {schema.VERSION}",
@@ -130,7 +130,7 @@ def artifact_folders(folder: str | os.PathLike[str]) -> list[Path]:
         return [folder]
     found = sorted(path.parent for path in folder.glob(f"*/{schema.MANIFEST}"))
     if not found:
-        raise ArtifactError(f"{folder} holds no results of kvbench", NOT_OURS)
+        raise ArtifactError(f"{folder} holds no kvbench results", NOT_OURS)
     return found
 
 

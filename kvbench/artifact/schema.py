@@ -56,13 +56,13 @@ MANIFEST_KEYS: dict[str, str] = {
 
 INTERVAL_COLUMNS: dict[str, tuple[str, str, str]] = {
     "phase": ("string", "", "name of the phase"),
-    "second": ("int32", "s", "since the phase's start; a row counts from here to the next second"),
-    "operation": ("string", "", "ops.kinds name"),
+    "second": ("int32", "s", "start of the row's second, counted from the start of the phase"),
+    "operation": ("string", "", "name of the operation"),
     "offered": ("int64", "requests", "scheduled in this second"),
     "sent": ("int64", "requests", "first sent in this second"),
     "completed": ("int64", "requests", "succeeded in this second"),
-    "errors": ("int64", "requests", "failed in this second; by code in columns errors_<CODE> of codes that occurred"),
-    "unknown_outcomes": ("int64", "requests", "of the errors, those that may have been applied all the same"),
+    "errors": ("int64", "requests", "failed in this second; each code that occurred also has a column errors_<CODE>"),
+    "unknown_outcomes": ("int64", "requests", "failed requests that may still have been applied"),
 }
 ERROR_COLUMN_PREFIX = "errors_"
 
@@ -70,56 +70,56 @@ TIMES: tuple[str, ...] = ("wait", "service", "response", "error")
 """Position = ops.results.WAIT, SERVICE, RESPONSE, ERROR. "error" is the response time of requests that failed."""
 
 TIME_COLUMNS: dict[str, tuple[str, str, str]] = {
-    "p50": ("int64", "ns", "half of the values are not above it"),
-    "p90": ("int64", "ns", "90 % are not above it"),
-    "p99": ("int64", "ns", "99 % are not above it"),
-    "p999": ("int64", "ns", "99.9 % are not above it"),
+    "p50": ("int64", "ns", "median"),
+    "p90": ("int64", "ns", "90th percentile"),
+    "p99": ("int64", "ns", "99th percentile"),
+    "p999": ("int64", "ns", "99.9th percentile"),
     "max": ("int64", "ns", "the largest value, to 3 significant digits"),
 }
 """Per time t of TIMES a column t_time_ns_<name>, null where the second has no value."""
 
 RESOURCE_COLUMNS: dict[str, tuple[str, str, str]] = {
-    "t_ns": ("int64", "ns", "CLOCK_MONOTONIC when the sample was begun"),
-    "phase": ("string", "", "the phase under way; empty between phases"),
-    "member": ("string", "", "the server's name; kvbench: the client itself; machine: all of it"),
+    "t_ns": ("int64", "ns", "CLOCK_MONOTONIC when the sample started"),
+    "phase": ("string", "", "the current phase; empty between phases"),
+    "member": ("string", "", "the server's name; kvbench: the client itself; machine: the whole machine"),
     "pid": ("int64", "", "process id; null: a remote member, or the machine"),
     "rss_bytes": ("int64", "bytes", "resident memory"),
     "uss_bytes": ("int64", "bytes", "memory that only this process maps"),
-    "cpu_user_s": ("float64", "s", "since the process started"),
-    "cpu_system_s": ("float64", "s", "since the process started"),
+    "cpu_user_s": ("float64", "s", "CPU time since the process started"),
+    "cpu_system_s": ("float64", "s", "CPU time since the process started"),
     "read_bytes": ("int64", "bytes", "read from storage since the process started"),
     "write_bytes": ("int64", "bytes", "made dirty in the page cache or written directly since the process started"),
-    "ctx_switches_voluntary": ("int64", "", "since the process started"),
-    "ctx_switches_involuntary": ("int64", "", "since the process started"),
-    "threads": ("int64", "", "threads now"),
-    "open_files": ("int64", "", "file descriptors now"),
+    "ctx_switches_voluntary": ("int64", "", "context switches since the process started"),
+    "ctx_switches_involuntary": ("int64", "", "context switches since the process started"),
+    "threads": ("int64", "", "number of threads"),
+    "open_files": ("int64", "", "open file descriptors"),
     "data_bytes": ("int64", "bytes", "blocks allocated to the data folder"),
-    "data_apparent_bytes": ("int64", "bytes", "lengths of the data folder's files, holes and all"),
+    "data_apparent_bytes": ("int64", "bytes", "apparent size of the data folder's files, including holes"),
     "counters": ("map<string, float64>", "", "the server's own counters, as it names them"),
 }
 
 POD_COLUMNS: dict[str, tuple[str, str, str]] = {
     "t_ns": ("int64", "ns", "CLOCK_MONOTONIC when it was read"),
     "phase": ("string", "", "name of the phase"),
-    "created": ("int64", "pods", "since the phase's start, without those that replace others"),
+    "created": ("int64", "pods", "pods created since the phase's start, excluding replacements"),
     "bound": ("int64", "pods", "accepted by their nodes since the phase's start"),
-    "pending": ("int64", "pods", "without a node now"),
-    "unfit": ("int64", "pods", "of these, those that fit nowhere as things are"),
-    "conflicts": ("int64", "requests", "bindings that came too late, since the phase's start"),
+    "pending": ("int64", "pods", "pods that have no node"),
+    "unfit": ("int64", "pods", "pending pods that currently fit no node"),
+    "conflicts": ("int64", "requests", "binding conflicts since the phase's start"),
     "requests": ("int64", "requests", "answered by the store since the phase's start, leases included"),
     **{
-        f"{what}_{place}": ("float64", unit, f"{meaning}, {of} of those that are there")
+        f"{what}_{place}": ("float64", unit, f"{meaning}, {of} over the nodes present")
         for what, unit, meaning in (
             ("cpu_requested", "of 1", "requested share of a node's CPU"),
             ("memory_requested", "of 1", "requested share of a node's memory"),
-            ("node_pods", "pods", "on a node"),
+            ("node_pods", "pods", "pods per node"),
         )
         for place, of in (
-            ("min", "the least"),
+            ("min", "the minimum"),
             ("p25", "the lower quartile"),
             ("p50", "the median"),
             ("p75", "the upper quartile"),
-            ("max", "the most"),
+            ("max", "the maximum"),
         )
     },
 }

@@ -69,9 +69,9 @@ def check_events(history: History, is_complete: bool = True) -> list[Violation]:
         wrong = np.flatnonzero(np.diff(found) <= 0)
         if len(wrong):
             one, other = events[wrong[0]], events[wrong[0] + 1]
-            what = f"told of revision {found[wrong[0] + 1]} after revision {found[wrong[0]]}"
+            what = f"reported revision {found[wrong[0] + 1]} after revision {found[wrong[0]]}"
             if found[wrong[0]] == found[wrong[0] + 1]:
-                what = f"told twice of revision {found[wrong[0]]}"
+                what = f"twice reported revision {found[wrong[0]]}"
             violations.append(Violation(f"{at} {what}", (int(one), int(other))))
             continue
         writes = watched.writes_of(key)
@@ -80,7 +80,7 @@ def check_events(history: History, is_complete: bool = True) -> list[Violation]:
             due = due[revisions[due] <= (found[-1] if len(found) else 0)]
         missing = due[~np.isin(revisions[due], found)]
         if len(missing):
-            what = f"{at} did not tell of revision {revisions[missing[0]]}"
+            what = f"{at} did not report revision {revisions[missing[0]]}"
             violations.append(Violation(what, (watch, int(missing[0]))))
         if len(violations) >= VIOLATIONS_MAX:
             break
@@ -94,7 +94,7 @@ def check_asked(watched: Watched) -> list[Violation]:
     events = events[history["value"][events] != ABSENT]
     written = history["value"][np.concatenate([watched.answered, watched.unknown])]
     return [
-        Violation(f"key {int(history['key'][event])}: a watch told of a value that nobody wrote", (int(event),))
+        Violation(f"key {int(history['key'][event])}: a watch reported a value that nobody wrote", (int(event),))
         for event in events[~np.isin(history["value"][events], written)][:VIOLATIONS_MAX]
     ]
 
@@ -135,7 +135,7 @@ def check_notifications(history: History, is_complete: bool = True) -> list[Viol
         wrong = np.flatnonzero(np.diff(revisions[writes]) < 0)
         if len(wrong):
             rows = (int(known[wrong[0]]), int(known[wrong[0] + 1]))
-            violations.append(Violation(f"key {key}: a watch told of an older value after a newer one", rows))
+            violations.append(Violation(f"key {key}: a watch reported an older value after a newer one", rows))
         every = watched.writes_of(key)
         is_sure = is_last and is_complete and key not in history["key"][watched.unknown]
         if len(every) == 0 or not is_sure or (history["act"][every] == DELETE).any():
@@ -143,7 +143,7 @@ def check_notifications(history: History, is_complete: bool = True) -> list[Viol
         last = int(every[-1])
         if revisions[last] > revisions[watches].min() and values[last] not in values[events[-1:]]:
             rows = (int(watches[0]), last)
-            violations.append(Violation(f"key {key}: a watch did not tell of the last write", rows))
+            violations.append(Violation(f"key {key}: a watch did not report the last write", rows))
         if len(violations) >= VIOLATIONS_MAX:
             break
     return violations + check_asked(watched)

@@ -37,7 +37,9 @@ def check_history(history: npt.NDArray[np.void], initial: int = ABSENT, configur
         key = int(history["key"][rows[0]])
         verdict = search_key(history[rows], initial, configurations)
         if verdict == Verdict.VIOLATED:
-            violations.append(Violation(f"key {key}: no order explains what was found", tuple(rows.tolist())))
+            violations.append(
+                Violation(f"key {key}: no order of the operations explains the results", tuple(rows.tolist()))
+            )
         elif verdict == Verdict.UNKNOWN:
             undecided.append(key)
     return Findings(violations, tuple(undecided))

@@ -150,7 +150,7 @@ class Kind:
         """Why the node is no place for these pods whatever else runs there; empty when it is one."""
         if kept_off := self.untolerated(node):
             return f"does not tolerate the taint {kept_off[0]['key']}"
-        return "" if self.selects(node) else "does not want a node with such labels"
+        return "" if self.selects(node) else "does not match the node's labels"
 
     def selects(self, node: Node) -> bool:
         """Whether the pods' node selector and required node affinity allow a node."""
@@ -245,15 +245,17 @@ class Placements:
             if sign < 0:
                 continue
             if node.is_closed and pod.created > node.changed > 0:
-                yield f"{key} runs on {node.name}, which took no more pods when this one was created"
+                yield f"{key} runs on {node.name}, which accepted no new pods when this one was created"
             if (pod.kind, node.name) not in checked:
                 checked[pod.kind, node.name] = pod.kind.why_not_on(node)
             if checked[pod.kind, node.name]:
                 yield f"{key} runs on {node.name}, but {checked[pod.kind, node.name]}"
             for name in ("pods", *pod.kind.requests):
                 if node.used[name] > node.has.get(name, 0) and pod.kind.requests.get(name, 1):
-                    yield f"{key} runs on {node.name}, whose pods request {node.used[name]:,} of {name}, of" \
-                          f" {node.has.get(name, 0):,}"  # fmt: skip
+                    yield (
+f"{key} runs on {node.name}, whose pods request {node.used[name]:,} of {name} out of"
+                        f" {node.has.get(name, 0):,}"
+)  # fmt: skip
 
     def _of_neighbours(self) -> Iterator[str]:
         """Ports, affinity, anti-affinity and spreading, as things are in the end."""
@@ -266,11 +268,11 @@ class Placements:
             for term in kind.terms("podAntiAffinity"):
                 for domain, own, count in self._domains(kind, term):
                     if own and count - kind.is_meant(term, kind) > 0:
-                        yield f"pods in {term['topologyKey']} {domain} are not to be near others that run there"
+                        yield f"pods in {term['topologyKey']} {domain} violate pod anti-affinity"
             for term in kind.terms("podAffinity") if not has_deleted else ():
                 for domain, own, count in self._domains(kind, term):
                     if own and not count:
-                        yield f"pods in {term['topologyKey']} {domain} miss those that they are to be near to"
+                        yield f"pods in {term['topologyKey']} {domain} violate pod affinity"
             for term in kind.spec.get("topologySpreadConstraints", ()) if not has_deleted else ():
                 yield from self._skewed(kind, term)
 
@@ -302,7 +304,10 @@ class Placements:
         least = 0 if len(counts) < term.get("minDomains", 1) else min(counts.values(), default=0)
         for domain in homes if kind.is_meant(term, kind) else ():
             if counts[domain] - least > term["maxSkew"]:
-                yield f"{counts[domain]:,} pods in {term['topologyKey']} {domain}, {least:,} elsewhere, are too skewed"
+                yield (
+                    f"{counts[domain]:,} pods in {term['topologyKey']} {domain} against {least:,} elsewhere exceed"
+                    " maxSkew"
+                )
 
 
 def clashes(ports: list[tuple[int, str, str]]) -> list[tuple[int, str, str]]:

@@ -108,7 +108,7 @@ def text_of(violation: Violation, proof: History) -> str:
         begun = f"{(int(operation['invoked']) - begin) / 1e9:.6f}"
         ended = "-" if operation["seen"] == UNKNOWN else f"{(int(operation['returned']) - begin) / 1e9:.6f}"
         lines.append(f"    {begun:<10} {ended:<10} {int(operation['client']):<7} {describe(operation, names)}")
-    return "\n".join([*lines, "", "Times are seconds since the first of them began."])
+    return "\n".join([*lines, "", "Times are seconds since the first operation began."])
 
 
 def describe(operation: np.void, names: dict[int, str]) -> str:
@@ -124,15 +124,15 @@ def describe(operation: np.void, names: dict[int, str]) -> str:
         said = f"wrote {value} to {key}"
     elif act == CAS:
         refused = seen == REFUSED
-        said = f"{'was refused to replace' if refused else 'replaced'} {expected} by {value} in {key}"
+        said = f"{'failed to replace' if refused else 'replaced'} {expected} with {value} in {key}"
     elif act == WATCH:
         said = f"began to watch {key}"
     else:
-        said = f"{'was told of' if act == EVENT else 'found'} {value} in {key}"
+        said = f"{'was notified of' if act == EVENT else 'found'} {value} in {key}"
         if operation["found_revision"] > 0:
             said += f", written at revision {int(operation['found_revision'])}"
     if seen == UNKNOWN:
-        return f"{said}, or did not: there was no answer"
+        return f"{said} (outcome unknown: no response)"
     return said + (f" (revision {int(operation['revision'])})" if operation["revision"] > 0 else "")
 
 
@@ -143,6 +143,6 @@ def describe_range_or_lease(operation: np.void) -> str:
         return f"{found} (revision {int(operation['revision'])})"
     lease = "the lease"
     if operation["act"] == READ:
-        return f"found {lease} {'gone' if operation['value'] == ABSENT else 'standing'}"
+        return f"found {lease} {'gone' if operation['value'] == ABSENT else 'alive'}"
     said = f"{'revoked' if operation['act'] == DELETE else 'was granted'} {lease}"
-    return f"{said}, or did not: there was no answer" if operation["seen"] == UNKNOWN else said
+    return f"{said} (outcome unknown: no response)" if operation["seen"] == UNKNOWN else said

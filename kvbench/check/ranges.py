@@ -69,7 +69,7 @@ def disagreement(history: History, row: int, due: int, overlooked: Int64s) -> Vi
         wrote = f"revision {int(history['revision'][write])} wrote to key {int(history['key'][write])}"
         return Violation(f"{at} did not find what {wrote}", (write, row))
     what = f"{at} found {found:,} keys where there were {due:,}"
-    return Violation(what if found != due else f"{at} found other values than there were", (row,))
+    return Violation(what if found != due else f"{at} returned values that the store did not hold", (row,))
 
 
 def differences(history: History, writes: Int64s) -> tuple[Int64s, Int64s]:

@@ -88,7 +88,7 @@ def check_span(number: int, wanted: npt.NDArray[np.int64], seen: npt.NDArray[np.
     at = int(differs[0]) if len(differs) > 0 else common
     missing = tuple(wanted[at].tolist()) if at < len(wanted) else None
     found = tuple(seen[at].tolist()) if at < len(seen) else None
-    what = f"watch {number}: event {at} should be (revision, key, value) {missing}, and it is {found}"
+    what = f"watch {number}: event {at} should be (revision, key, value) {missing}, but is {found}"
     yield Violation(what, ())
 
 

@@ -130,7 +130,7 @@ def _of_faults(comparison: Comparison, called: Sequence[str], subject: Subject) 
     said = f"After “{title}” no {subject.operation} succeeded for {times}; {losses} failed."
     early = [(name, _begun_before(side, subject)) for side, name in zip(comparison.sides, called, strict=True)]
     before = [f"{numbers.duration(1e9 * seconds)} on {name}" for name, seconds in early if seconds > EARLY_S]
-    doubt = [f"It had begun before the fault, by {listed(before)}: something else was the cause."] if before else []
+    doubt = [f"The outage began before the fault, by {listed(before)}, so it had another cause."] if before else []
     return Answer(" ".join([said, *doubt, *_limits(comparison, called, [subject.phase])]), sure)
 
 
@@ -149,9 +149,9 @@ def of_curves(comparison: Comparison, called: Sequence[str]) -> Answer | None:
         return None
     turning = [f"{rate:,.0f} requests/s for {name}" for name, phase, rate in known if phase]
     others = [f"{rate:,.0f} requests/s for {name}" for name, phase, rate in known if not phase]
-    said = [f"Response time turns up beyond {listed(turning)}."] if turning else []
+    said = [f"Response time rises sharply beyond {listed(turning)}."] if turning else []
     said += [f"No knee was seen up to {listed(others)}."] if others else []
-    return Answer(" ".join(said), "A knee is where throughput over response time is highest.")
+    return Answer(" ".join(said), "The knee is where throughput divided by response time is highest.")
 
 
 def _of_one(comparison: Comparison, only: Ranked, subject: Subject) -> Answer:
@@ -185,7 +185,7 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
         said.append(
             f"{leaders} {did}: {figures} per second"
             if rated
-            else f"{leaders} answered 99 % of the {subject.operation} requests soonest, within {figures}"
+            else f"{leaders} answered 99 % of the {subject.operation} requests fastest, within {figures}"
         )
         than = "times as many as" if rated else "times the time of"
         clauses = [
@@ -200,8 +200,8 @@ def _of_several(ranked: Sequence[Ranked], subject: Subject) -> Answer:
         called = "pods" if subject.operation == POD else f"{subject.operation} requests"
         what = f"{called} per second" if rated else f"p99 response time of {subject.operation}"
         between = f"No difference was seen between {names} in {what}"
-        between = "Between these no difference was seen" if said else between
-        said.append(f"{between}; one {one} would have been.")
+        between = "No difference was seen between them" if said else between
+        said.append(f"{between}; a difference {one} would have been detected.")
     sure = ratio_text.how_sure_of_all(ratio for _, ratio in ratios)
     return Answer(" ".join(said), f"{sure[0].upper()}{sure[1:]}.")
 
@@ -228,7 +228,7 @@ def _limits(comparison: Comparison, called: Sequence[str], phases: Sequence[str]
         if any(run["verdict"] == "generator-bound" for phase in phases for run in side.of_phase(phase).values())
     ]
     when = " in some phases" if len(phases) > 1 else ""
-    return [f"kvbench itself was the limit of {listed(limited)}{when}: the store may do more."] if limited else []
+    return [f"kvbench itself was the limit for {listed(limited)}{when}: the store may do more."] if limited else []
 
 
 def listed(parts: Sequence[str], conjunction: str = "and") -> str:

@@ -62,7 +62,7 @@ def read_all(pattern: str) -> list[BenchmarkFile]:
     """The files that a path or a pattern means, oldest first. Raises ArtifactError."""
     paths = sorted(glob(pattern)) if has_magic(pattern) and not Path(pattern).exists() else [pattern]
     if not paths:
-        raise ArtifactError(f"no file fits {pattern}", REMEDY)
+        raise ArtifactError(f"no file matches {pattern}", REMEDY)
     return sorted((read_one(Path(path)) for path in paths), key=lambda file: file.written)
 
 
@@ -70,13 +70,15 @@ def read_one(path: Path) -> BenchmarkFile:
     """Read one file. Raises ArtifactError that says what is wrong with it."""
     try:
         if path.stat().st_size > FILE_BYTES_MAX:
-            raise ArtifactError(f"{path} is larger than {FILE_BYTES_MAX >> 20} MiB", "write it without all rounds")
+            raise ArtifactError(
+                f"{path} is larger than {FILE_BYTES_MAX >> 20} MiB", "write it without the data of each round"
+            )
         content = json.loads(path.read_bytes())
     except OSError as error:
         raise ArtifactError(f"{path} cannot be read: {error.strerror}", REMEDY) from None
     except (ValueError, RecursionError) as error:
         raise ArtifactError(
-            f"{path} is no whole JSON file: {error}", "write it anew: it may have been cut short"
+            f"{path} is not a complete JSON file: {error}", "write it again: it may have been truncated"
         ) from None
     try:
         names = [str(each["name"]) for each in content["benchmarks"]]
@@ -85,7 +87,7 @@ def read_one(path: Path) -> BenchmarkFile:
         written = datetime.fromisoformat(content["datetime"])
         machine, commit = dict(content.get("machine_info") or {}), dict(content.get("commit_info") or {})
     except (KeyError, TypeError, ValueError):
-        raise ArtifactError(f"{path} is not as pytest-benchmark writes its results", REMEDY) from None
+        raise ArtifactError(f"{path} is not in pytest-benchmark's format", REMEDY) from None
     if not benchmarks:
         raise ArtifactError(f"{path} holds no benchmark", "run them: --benchmark-enable, without --benchmark-skip")
     # Older files give UTC without saying so.
@@ -129,7 +131,10 @@ def sides_of(baseline: Sequence[BenchmarkFile], candidate: Sequence[BenchmarkFil
     """Both sides with the benchmarks that all files have; their runs are pairs if they were made in turn."""
     common = set.intersection(*(set(file.benchmarks) for file in (*baseline, *candidate)))
     if not common:
-        raise ArtifactError(f"{baseline[0].path} and {candidate[0].path} have no benchmark in common", "compare others")
+        raise ArtifactError(
+            f"{baseline[0].path} and {candidate[0].path} have no benchmark in common",
+            "compare files with the same benchmarks",
+        )
     in_turn = were_made_in_turn(baseline, candidate)
     return (
         _side("baseline", baseline, common, 0),

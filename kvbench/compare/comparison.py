@@ -143,7 +143,7 @@ class Comparison:
             if all(known) and not all(map(any, known)):
                 return Compared(None, "one side has 0")
             doubtful = any(metric.is_doubtful(run, operation) for run in (*first.values(), *own.values()))
-            return Compared(None, "too few values beyond it" if doubtful else "not known of both")
+            return Compared(None, "too few values beyond it" if doubtful else "not measured on both sides")
         if not first.keys() & own.keys():
             return Compared(ratio_of_medians(list(left.values()), list(right.values())))
         pairs = sorted(left.keys() & right.keys())

@@ -41,17 +41,17 @@ def _worst(
 
 
 UNAVAILABLE = Metric(
-    "unavailable", "longest time without success at a fault", False, _worst("unavailable_s", 1e9, max), numbers.duration
+    "unavailable", "longest unavailability during a fault", False, _worst("unavailable_s", 1e9, max), numbers.duration
 )
 RECOVERY = Metric(
-    "recovery", "time until the rate before a fault was back", False, _worst("recovery_s", 1e9, max, STEP_NS),
+    "recovery", "recovery time after a fault", False, _worst("recovery_s", 1e9, max, STEP_NS),
     numbers.duration,
 )  # fmt: skip
 """What held at once counts as one step of the timeline, so that there is a ratio."""
 GOODPUT = Metric(
     "goodput", "answered in time during a fault (%)", True, _worst("goodput_share", 100.0, min), numbers.significant
 )
-LOST = Metric("lost", "requests that failed at faults", False, _worst("failed", 1.0, sum), numbers.count)
+LOST = Metric("lost", "requests failed during faults", False, _worst("failed", 1.0, sum), numbers.count)
 
 FAULTS: tuple[Metric, ...] = (UNAVAILABLE, RECOVERY, GOODPUT, LOST)
 """Of runs with faults or marks."""
@@ -227,13 +227,13 @@ def _overheads(comparison: Comparison) -> Iterator[str]:
 
 
 def _rules(rule: Mapping[str, Any]) -> str:
-    silent = f"gives it up when nothing has come for {rule['silence_s']:g} s, and " if rule["silence_s"] else ""
+    silent = f"or hears nothing for {rule['silence_s']:g} s " if rule["silence_s"] else ""
     again = {
-        "nothing": "what failed is not sent again",
-        "refused": "what was refused is sent again",
-        "everything": "what failed is sent again",
+        "nothing": "failed requests are not retried",
+        "refused": "refused requests are retried",
+        "everything": "failed requests are retried",
     }[str(rule["retry"])]
     return (
-        f"clients: who loses a connection {silent}asks the {rule['reconnect_to']} member after"
+        f"clients: a client that loses its connection {silent}reconnects to the {rule['reconnect_to']} member after"
         f" {1000 * rule['reconnect_s']:g} ms; {again}"
     )

@@ -56,7 +56,7 @@ def run_folders(folder: Path) -> list[Path]:
     except OSError as error:
         raise ArtifactError(f"cannot read {error.filename}: {error.strerror}", "check its permissions") from error
     if not found:
-        raise ArtifactError(f"{folder} holds no results of kvbench", NOT_OURS)
+        raise ArtifactError(f"{folder} holds no kvbench results", NOT_OURS)
     return found
 
 
@@ -75,7 +75,7 @@ def read_run(folder: Path, name: str, stretches: int = 1) -> tuple[StoredRun, Ar
     except ArtifactError as error:
         return StoredRun(folder, {}, (), error.what), None
     except (AttributeError, KeyError, TypeError, ValueError):
-        return StoredRun(folder, {}, (), f"{schema.EVENTS} or {schema.MANIFEST} is not as kvbench writes it"), None
+        return StoredRun(folder, {}, (), f"{schema.EVENTS} or {schema.MANIFEST} is not in kvbench's format"), None
     invalid = validity.why_damaged(artifact, entries) or validity.why_invalid(artifact.manifest, entries)
     phases = tuple({**entry, "invalid": invalid} if invalid else entry for entry in entries)
     return StoredRun(folder, artifact.manifest, phases, invalid, validity.is_partial(artifact)), artifact

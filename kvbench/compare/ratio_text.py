@@ -30,10 +30,10 @@ def with_interval(ratio: Ratio, unit: str = "x") -> str:
 def how_sure(ratio: Ratio) -> str:
     """The interval's level and the number of pairs, or why there is no interval."""
     if ratio.pairs == 0:
-        return "not made in pairs, so how sure that is cannot be said"
+        return "not run in pairs, so there is no confidence interval"
     pairs = f"{ratio.pairs} pair{'s' if ratio.pairs > 1 else ''}"
     if ratio.interval is None:
-        return f"{pairs}: too few to say how sure that is"
+        return f"{pairs}: too few for a confidence interval"
     return f"{pairs}, {100 * ratio.interval.level:.0f} % intervals"
 
 
@@ -41,7 +41,7 @@ def how_sure_of_all(ratios: Iterable[Ratio | None]) -> str:
     """The same for several ratios, of which some may be within one result and others between results."""
     known = [ratio for ratio in ratios if ratio is not None]
     if not known:
-        return "how they compare is not known"
+        return "they cannot be compared"
     paired = [ratio for ratio in known if ratio.pairs]
     if not paired or len(paired) == len(known):
         return how_sure(known[0])
@@ -79,7 +79,7 @@ def knees(comparison: Comparison) -> list[str]:
         if knee is None:
             continue
         at = f"{knee.throughput_ops_s:,.0f} requests/s"
-        turns = f"response time turns up beyond {at} ({knee.phase})" if knee.phase else f"no knee up to {at}"
+        turns = f"response time rises sharply beyond {at} ({knee.phase})" if knee.phase else f"no knee up to {at}"
         found.append(f"{side.name}: {turns}")
     return found
 

@@ -10,7 +10,7 @@ MACHINE = {
     "architecture": "architecture",
     "cpu_model": "processor",
     "cpus": "cores",
-    "cpu_limit_cores": "limit of cores",
+    "cpu_limit_cores": "core limit",
 }
 """Key of a manifest's "machine" -> what it is called."""
 CHOSEN_ANEW = ("seed", "cpus", "user", "password")
@@ -53,7 +53,7 @@ def workload_differences(first: Manifest, second: Manifest) -> list[str]:
         if left.get(key) != right.get(key)
     ]
     more = len(found) - DIFFERENCES_NAMED
-    return [*found[:DIFFERENCES_NAMED], f"{more} more of the workload"] if more > 0 else found
+    return [*found[:DIFFERENCES_NAMED], f"{more} more workload keys"] if more > 0 else found
 
 
 def _name(workload: Any) -> str:

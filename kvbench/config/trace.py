@@ -133,7 +133,7 @@ def read_trace(workload: TraceWorkload) -> Trace:
     if not pods:
         raise ConfigError(f"{pods_file}: has no pod, so there is nothing to place")
     if len(pods) > IMPORTED_PODS_MAX:
-        raise ConfigError(f"{pods_file}: has {len(pods):,} pods; at most {IMPORTED_PODS_MAX:,} go")
+        raise ConfigError(f"{pods_file}: has {len(pods):,} pods; the limit is {IMPORTED_PODS_MAX:,}")
     pods.sort(key=lambda pod: pod[0])
     specs: dict[GpuPod, int] = {}
     spec_of = np.array([specs.setdefault(pod, len(specs)) for _, _, pod in pods], np.int64)

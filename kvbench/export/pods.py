@@ -31,7 +31,7 @@ def pods_csv_of(history: Sequence[Result]) -> str:
             writer.writerow([*map(cell, about), *(_number(noted[name][place]) for name in FIGURES), cell(result.name)])
             rows += 1
     if not rows:
-        raise ArtifactError("no run there noted any pods", "take the format csv, which has a row for each run")
+        raise ArtifactError("none of these runs recorded any pods", "use --format csv, which has a row for each run")
     return buffer.getvalue()
 
 

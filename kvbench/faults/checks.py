@@ -60,9 +60,9 @@ def why_not(faults: Sequence[Fault], spec: TargetSpec) -> str:
         return ""
     if not spec.is_local:
         return (
-            f"this workload breaks members ({faults[0].title}), and a cluster that kvbench did not start is never"
-            f' broken by it: break it yourself and say so with `kvbench mark "{faults[0].title}"` from another'
-            " terminal, with a workload without [[faults]], such as paced"
+            f"this workload injects faults ({faults[0].title}), which kvbench does only in clusters that it started:"
+            " run a workload without [[faults]], such as paced, cause the fault yourself, and record it from another"
+            f' terminal with `kvbench mark "{faults[0].title}"`'
         )
     spec, faults, _ = fit(faults, spec)
     for place, fault in enumerate(faults):
@@ -75,8 +75,8 @@ def why_not(faults: Sequence[Fault], spec: TargetSpec) -> str:
     gone = sum(fault.count(spec.members) for fault in faults if fault.action.takes_down and not fault.for_s)
     if gone > (spec.members - 1) // 2:
         return (
-            f"{faults[0].title if len(faults) == 1 else 'together the faults'}: {gone} of {spec.members} members would"
-            " be gone with no way back, and nothing could be written any more: set for_s, or use members=3 or 5"
+            f"{faults[0].title if len(faults) == 1 else 'all faults together'}: {gone} of {spec.members} members would"
+            " stay down permanently, and nothing could be written any more: set for_s, or use members=3 or 5"
         )
     return ""
 

@@ -96,7 +96,7 @@ class Schedule:
 
     def _sleep_until(self, at_s: float) -> None:
         if self._ended.wait(max(0.0, at_s - self.elapsed_s)) or self.failure is not None:
-            raise NotInjectedError("the phase was over before")
+            raise NotInjectedError("the phase ended first")
 
     def _launch(self, fault: Fault) -> Active:
         cluster, number = self._testbed.cluster, next(self._numbers)
@@ -108,7 +108,7 @@ class Schedule:
         members = select_members(fault, cluster, free, random.Random(f"{self._testbed.seed}/{number}"), self._ended)
         self._sleep_until(fault.at_s)
         if not members:
-            raise NotInjectedError("there was no such member then")
+            raise NotInjectedError("there was no such member at that time")
         injection = Injection(
             self._testbed, number, members, [member for member in free if member not in members],
             label_of(fault, cluster, members), time.monotonic() + (fault.for_s or math.inf),
@@ -124,7 +124,7 @@ class Schedule:
 
     def _require_free(self, fault: Fault, members: Sequence[int]) -> None:
         if self._ended.is_set():
-            raise NotInjectedError("the phase was over before")
+            raise NotInjectedError("the phase ended first")
         for each in self.active:
             if each.fault.action.controls & fault.action.controls and set(members) & set(each.injection.members):
                 raise NotInjectedError(f'it would interfere with "{each.injection.label}"')

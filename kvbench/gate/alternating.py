@@ -109,7 +109,7 @@ class Side:
             names = ", ".join(f"{member.name} ({self.loop.target.how_ended(member)})" for member in dead)
             raise RunFailure(
                 ExitCode.TARGET_FAILED,
-                f"{self.loop.label}: member {names} ended by itself",
+                f"{self.loop.label}: member {names} exited unexpectedly",
                 "see its log below",
                 self.loop.target.log_tail(members=dead),
             )

@@ -12,10 +12,8 @@ from kvbench.gate.result import STORED, GateResult
 from kvbench.gate.thresholds import Threshold, parse_share
 from kvbench.gate.verdict import Verdict
 
-NOT_IN_TURN = (
-    "these files were not written in turn: what changed on the machine between them would count as a difference"
-)
-IN_TURN = "run both sides in turn, 6 times or more, each time into a new file, and give patterns: 'old-*.json'"
+NOT_IN_TURN = "these files were not interleaved: any change in the machine between them would count as a difference"
+IN_TURN = "run the two sides alternately, 6 times or more, each time into a new file, and give patterns: 'old-*.json'"
 _LIMIT = re.compile(r"(?:(.+)\.)?(\w+)\s*[:=]\s*([^:=]+)")
 
 
@@ -60,14 +58,14 @@ def _thresholds(texts: Sequence[str], names: Sequence[str], place: str) -> list[
         parts = _LIMIT.fullmatch(text.strip())
         if parts is None or parts.group(2).lower() not in metrics:
             raise ConfigError(
-                f"{place} {text}: of benchmarks there are {', '.join(metrics)}: write mean:10%, or for one of them"
-                f" {names[0]}.mean:10%"
+                f"{place} {text}: benchmarks have the figures {', '.join(metrics)}: write mean:10%, or for a single"
+                f" benchmark {names[0]}.mean:10%"
             )
         named, metric = parts.group(1), metrics[parts.group(2).lower()]
         if named is not None and named not in names:
             near = difflib.get_close_matches(named, names, n=1)
             guess = f'; did you mean "{near[0]}"?' if near else ""
-            raise ConfigError(f'{place} {text}: both sides have no benchmark "{named}"{guess}')
+            raise ConfigError(f'{place} {text}: the two sides share no benchmark "{named}"{guess}')
         limit = re.sub(r"\s", "", parts.group(3))
         share = parse_share(f"{place} {text}", metric, limit)
         for name in names if named is None else [named]:

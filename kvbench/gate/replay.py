@@ -56,7 +56,7 @@ def draw_pairs(differences: npt.ArrayLike, replays: int, seed: int) -> Floats:
     known = np.asarray(differences, dtype=np.float64)
     known = known[np.isfinite(known)]
     if not len(known):
-        raise ValueError("no pair knows this metric")
+        raise ValueError("no pair has this metric")
     rng = np.random.default_rng(seed)
     size = replays, LOOKS[-1]
     drawn: Floats = rng.choice(known, size) * rng.choice((-1.0, 1.0), size)

@@ -34,9 +34,9 @@ def lines(result: GateResult) -> list[str]:
         found.append(f"  commits: {' → '.join(commits)}")
     if result.disturbed:
         pairs = ", ".join(map(str, result.disturbed))
-        found.append(f"  beside the two sides of pair {pairs} other work took unlike shares of the machine")
+        found.append(f"  background load differed between the two sides of pair {pairs}")
     if result.ended_by:
-        found.append(f"  not clear: {result.ended_by}")
+        found.append(f"  inconclusive: {result.ended_by}")
         found.append(f"  {result.remedy}")
     return [*found, *(f"  warning: {warning}" for warning in result.warnings)]
 

@@ -58,7 +58,7 @@ def judge_stored(baseline: str, candidate: str, thresholds: Sequence[Threshold])
     ended_by = remedy = ""
     if not in_pairs:
         ended_by = (
-            "these runs were not made in pairs: what changed on the machine between them would count as a difference"
+            "these runs were not made in pairs: any change in the machine between them would count as a difference"
         )
         remedy = "make both with one command: kvbench gate, or kvbench run --repeat 12 with both targets"
     elif decided == Verdict.INCONCLUSIVE:

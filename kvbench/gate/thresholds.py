@@ -67,7 +67,7 @@ def parse_threshold(text: str, place: str = "--fail") -> Threshold:
     said = f"{place} {text}"
     metric = _metric(said, figure.lower())
     if not separator or not limit:
-        raise ConfigError(f"{said}: how much worse may it be? Write {_example(metric)}")
+        raise ConfigError(f"{said}: the limit is missing; write {_example(metric)}")
     value = _limit(said, metric, limit)
     shown = f"{operation}.{metric.name}:{limit}" if operation else f"{metric.name}:{limit}"
     return Threshold(shown, metric, value, operation.lower())
@@ -80,7 +80,7 @@ def _metric(said: str, name: str) -> Metric:
         return known[name]
     near = difflib.get_close_matches(name, known, n=1)
     guess = f'did you mean "{near[0]}"? ' if near else ""
-    raise ConfigError(f'{said}: no figure "{name}": {guess}there are {", ".join(known)}')
+    raise ConfigError(f'{said}: unknown figure "{name}": {guess}the figures are {", ".join(known)}')
 
 
 def _example(metric: Metric) -> str:

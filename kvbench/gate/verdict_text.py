@@ -26,7 +26,7 @@ def there_are(pairs: int) -> str:
 def measured(finding: Finding) -> str:
     """Both sides' values and the plain change: "1.20 → 1.50 ms (+25 %)"."""
     if finding.unrecovered_pairs:
-        return f"the candidate's rate did not come back in {finding.unrecovered_pairs} of {finding.pairs} pairs"
+        return f"the candidate's rate did not recover in {finding.unrecovered_pairs} of {finding.pairs} pairs"
     if finding.why or finding.candidate_value is None:
         return finding.why or "no pair to judge"
     metric = finding.threshold.metric
@@ -63,7 +63,7 @@ def sentence(finding: Finding) -> str:
         parts.append(f"pair by pair {estimate}")
     parts.append(f"allowed: {allowed(finding.threshold)}")
     if finding.verdict == Verdict.PASSED and finding.loss_least is not None and finding.loss_least > 0:
-        parts.append("surely worse, but within the limit")
+        parts.append("significantly worse, but within the limit")
     return "; ".join(parts)
 
 
@@ -81,19 +81,19 @@ def remedy(findings: Sequence[Finding], method: str) -> str:
     """What to do about an inconclusive gate. Scatter is blamed only if enough pairs were made to show it."""
     unclear = [finding for finding in findings if finding.verdict == Verdict.INCONCLUSIVE]
     if any(finding.needs_longer_runs for finding in unclear):
-        return f"load for longer: {'--seconds' if method == ALTERNATING else '--set phases.measure.duration_s=60'}"
+        return f"run longer: {'--seconds' if method == ALTERNATING else '--set phases.measure.duration_s=60'}"
     if unmeasured := [finding.threshold.text for finding in unclear if finding.why]:
         return f"remove {', '.join(unmeasured)}, or use a workload and targets that measure it"
     options = "" if method == STORED else " (--budget, --max-pairs)"
     if lacking := [finding.pairs_least for finding in unclear if finding.pairs < finding.pairs_least]:
-        return f"make {max(lacking)} pairs or more{options}: with these limits, fewer cannot give a verdict"
+        return f"run {max(lacking)} pairs or more{options}: with these limits, fewer cannot give a verdict"
     if any(finding.threshold is NO_MORE_ERRORS for finding in unclear):
-        return f"the candidate failed more requests in some pairs: see the warnings, or make more pairs{options}"
+        return f"the candidate failed more requests in some pairs: see the warnings, or run more pairs{options}"
     if any(finding.unrecovered_pairs for finding in unclear):
-        return "the candidate did not always recover: see its logs, or load for longer after the fault"
+        return "the candidate did not always recover: see its logs, or run longer after the fault"
     if all((finding.pairs_needed or 0) > max(LOOKS[-1], finding.pairs) for finding in unclear):
         scatter = percent(max(finding.scatter or 0.0 for finding in unclear))
-        return f"the pairs scatter by {scatter}, too much for this limit: allow a larger loss, or load for longer"
+        return f"the pairs scatter by {scatter}, too much for this limit: allow a larger loss, or run longer"
     if method != STORED and all(finding.pairs >= LOOKS[-1] for finding in unclear):
-        return "the change is too close to the limit to decide: load for longer, or choose another limit"
-    return f"make more pairs{options}"
+        return "the change is too close to the limit to decide: run longer, or choose another limit"
+    return f"run more pairs{options}"

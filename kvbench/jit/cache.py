@@ -103,7 +103,7 @@ def keep(name: str, data: bytes) -> bool:
             reasons.append(reason(folder, error))
             continue
         if reasons:
-            say_once(f"cannot keep compiled code in {reasons[0]}; until the system clears it away it is in {folder}")
+            say_once(f"cannot keep compiled code in {reasons[0]}; using the temporary folder {folder}")
         clear_away_once(folder)
         USED.add(name)
         return True
@@ -118,13 +118,13 @@ def reason(folder: Path, error: OSError) -> str:
 
 def say_uncached(reasons: Sequence[str]) -> None:
     """Say that no folder takes anything."""
-    say_once(f"cannot keep compiled code in {' or '.join(reasons)}, so every start compiles anew")
+    say_once(f"cannot keep compiled code in {' or '.join(reasons)}, so every start compiles again")
 
 
 @cache
 def say_once(what: str) -> None:
     """Say on standard error what keeps code from being kept, and what to do."""
-    print(f"kvbench: {what}. Set KVBENCH_CACHE to a folder that can be written", file=sys.stderr, flush=True)
+    print(f"kvbench: {what}. Set KVBENCH_CACHE to a writable folder", file=sys.stderr, flush=True)
 
 
 @cache

@@ -39,7 +39,7 @@ from kvbench.targets.kubernetes_files import read_configuration
 from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
 
-KERNELS = Group("what judges schedulers", "kubernetes.conformance", "compile_kernels")
+KERNELS = Group("the scheduler checker", "kubernetes.conformance", "compile_kernels")
 ANSWER_S = 60.0
 CACHED = "cache_size"
 
@@ -160,7 +160,7 @@ class OneByOne:
         deadline = time.monotonic() + ANSWER_S
         while self._nodes_known() < len(workload.nodes):
             if time.monotonic() > deadline:
-                raise TargetError(f"kube-scheduler did not hear of all nodes within {ANSWER_S:g} s")
+                raise TargetError(f"kube-scheduler did not see all nodes within {ANSWER_S:g} s")
             time.sleep(0.1)
 
     def _nodes_known(self) -> float:

@@ -63,7 +63,7 @@ def limit_of(before: Use, after: Use, deciding_share: float, is_paced: bool) -> 
     busiest = max(cores, key=lambda name: cores[name])
     most = f"{busiest} took most of them, {cores[busiest]:.1f} of {after.cores}"
     if is_paced:
-        return Limit("workload", "pods were created at the workload's pace, and bound as fast")
+        return Limit("workload", "pods were created at the workload's pace, and bound at the same rate")
     scheduler_cores = cores.get(SCHEDULER, 0.0)
     deciding = f"deciding {100 * deciding_share:.0f} % of the time on {scheduler_cores:.2f} cores"
     # Decision time is wall time: it also grows while the scheduler waits for a core.

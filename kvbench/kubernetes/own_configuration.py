@@ -25,8 +25,8 @@ def options_in(content: Content, options: Options) -> Options:
     profile = named[0]
     if lacking := [*other_rules(content, profile)]:
         raise ConfigError(
-            f"the configuration sets {', '.join(lacking)}, for which kvbench has no rules to judge choices by: leave"
-            " that out, or measure this scheduler with kvbench run --target kubernetes?config=FILE"
+            f"the configuration sets {', '.join(lacking)}, for which kvbench cannot check the choices: leave that out,"
+            " or measure this scheduler with kvbench run --target kubernetes?config=FILE"
         )
     percentage = next((each[PERCENTAGE] for each in (profile, content) if each.get(PERCENTAGE) is not None), 0)
     if type(percentage) is not int or not 0 <= percentage <= 100:
@@ -41,7 +41,7 @@ def part(content: Content, name: str, empty: Part) -> Part:
     if found is None:
         return empty
     if not isinstance(found, type(empty)):
-        raise ConfigError(f"the configuration's {name} is no {'list' if isinstance(empty, list) else 'table'}")
+        raise ConfigError(f"the configuration's {name} is not a {'list' if isinstance(empty, list) else 'table'}")
     return found
 
 

@@ -31,7 +31,7 @@ def of_phase(found: Mapping[str, Any]) -> Iterator[str]:
     if times["decision_us"]:
         points, plugins = shown(times["extension_points_us"]), shown(times["plugin_calls_us"])
         most = f", most of it in {points}" if points else ""
-        calls = f"; the longest calls of plugins: {plugins}" if plugins else ""
+        calls = f"; slowest plugin calls: {plugins}" if plugins else ""
         yield f"a decision took kube-scheduler {times['decision_us']:,.0f} µs{most}{calls}"
     rates = found["scheduling_throughput"]
     if rates:

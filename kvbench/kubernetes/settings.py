@@ -48,7 +48,7 @@ def why_not(spec: TargetSpec, workload: PodsWorkload | None) -> str:
             return f"{workload.store_refusal}; --target memory or --target kubernetes runs it"
         return ""
     if workload is None:
-        return "kube-scheduler places pods: give a workload that has some, such as pods-30k-nodes-1k"
+        return "kube-scheduler places pods: give a pod workload, such as pods-30k-nodes-1k"
     store = workload.store
     given = {
         "scheduler.engine": workload.names_engine,
@@ -66,6 +66,6 @@ def why_not(spec: TargetSpec, workload: PodsWorkload | None) -> str:
     if not lacking:
         return ""
     return (
-        f"{workload.name} sets {', '.join(lacking)}, which kvbench does with its own schedulers and kubelets alone: run"
-        " it on a store, such as --target etcd"
+        f"{workload.name} sets {', '.join(lacking)}, which kvbench supports only with its own schedulers and kubelets:"
+        " run it on a store, such as --target etcd"
     )

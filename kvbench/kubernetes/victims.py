@@ -20,9 +20,9 @@ def examine_victims(scheduler: Scheduler, pod: int, name: str, node: int, victim
     problems = [f"{scheduler.nodes[before.argmin()].name} had room"] if before.min() == Reason.FITS else []
     for victim, number in victims.items():
         if priority[state.pods.spec[number]] >= priority[spec]:
-            problems.append(f"{victim} gave way, whose priority is not lower")
+            problems.append(f"{victim} was evicted although its priority is not lower")
         if state.pods.node[number] != node:
-            problems.append(f"{victim} gave way, which ran on another node")
+            problems.append(f"{victim} was evicted although it ran on another node")
     where = {number: int(state.pods.node[number]) for number in victims.values()}
     for number in where:
         take_off(state, number)
@@ -32,6 +32,6 @@ def examine_victims(scheduler: Scheduler, pod: int, name: str, node: int, victim
         for victim, number in victims.items():
             put_on(state, number, where[number])
             if rejections(scheduler, spec)[node] == Reason.FITS:
-                problems.append(f"{victim} need not have given way")
+                problems.append(f"{victim} was evicted unnecessarily")
             take_off(state, number)
     return Wrong(name, scheduler.nodes[node].name, "; ".join(problems), None, "", None) if problems else None

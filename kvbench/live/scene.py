@@ -99,7 +99,7 @@ class Scene:
         if self._was_pressed:
             path = self._injector.writer.folder / replay.FILE
             replay.save_replay(path, self._workload, self._log.occurrences, self._events)
-            lines.append(f"to repeat what was done, use this workload: {path}")
+            lines.append(f"to replay this session, use this workload: {path}")
         return lines
 
     def _offers(self) -> list[Offer]:

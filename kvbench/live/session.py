@@ -72,7 +72,7 @@ class LiveSession:
             for line in scene.close():
                 self.say(line)
         except (OSError, ConfigError) as error:
-            self.say(f"warning: what was done could not be saved as a workload: {error}")
+            self.say(f"warning: this session could not be saved as a workload: {error}")
 
     def conclude(self, sentence: str, has_passed: bool) -> None:
         """Show the run's verdict."""

@@ -13,8 +13,8 @@ from kvbench.report.views import ReportView, TargetView, changed, number, table
 from kvbench.store_kinds import store_kind
 
 OWN_STORE = (
-    "This store is kvbench's own, written by the makers of this benchmark: doubt its figures first. docs/store.md says "
-    "where it differs from etcd."
+    "This store is kvbench's own, written by the makers of this benchmark: treat its figures with extra caution."
+    " docs/store.md says where it differs from etcd."
 )
 CLASSES_MAX = 3
 """Files of a class path that are named; a JVM gets dozens."""
@@ -119,7 +119,7 @@ def target_card(target: TargetView) -> Card:
         ("Java heap", numbers.size(about["heap_bytes"]) if about.get("heap_bytes") else ""),
         ("Data limit", numbers.size(about["quota_bytes"]) if about.get("quota_bytes") else ""),
         ("Cores", ", ".join(map(str, about.get("cpus") or ()))),
-        ("Asked for as", str(about.get("text", ""))),
+        ("Specified as", str(about.get("text", ""))),
     ]
     text = OWN_STORE if store_kind(about.get("kind", "")).built_in else ""
     return Card(target.place, target.label, tuple((name, value) for name, value in facts if value), text)

@@ -28,7 +28,7 @@ from kvbench.report.layout import NARROW, NORMAL, SMALL, legend_of
 ROW, GROUP = 18.0, 22.0
 NAMES_MAX = 230.0
 BAND = 0.16
-CHANCE = "chance alone: how far the furthest single pair was from the median pair"
+CHANCE = "noise: the largest deviation of any pair from the median pair"
 """Of the grey bands, which are there where ratios have intervals."""
 SPAN_MIN = 1.25
 """The axis reaches at least so far to both sides: a difference of 1 % must not look like one of 100 %."""

@@ -64,7 +64,7 @@ def _read(path: Path) -> GateView:
     ]
     facts.append(("Pairs", f"{gate['pairs']} ({gate['method']})"))
     if gate["ended_by"]:
-        facts.append(("Not clear", f"{gate['ended_by']}; {gate['remedy']}"))
+        facts.append(("Inconclusive", f"{gate['ended_by']}; {gate['remedy']}"))
     return GateView(
         verdict,
         f"{verdict.capitalize()}: {'; '.join(deciding)}.",

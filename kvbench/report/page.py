@@ -34,7 +34,7 @@ def page_of(view: ReportView) -> Page:
     names = [target.name for target in view.targets]
     found = answer(view.comparison, names) if names else Answer(NOTHING)
     settings = changed(view.manifest)
-    cut_off = f"Not all of this came to its end: {', '.join(view.unfinished)}. The numbers are of what was there."
+    cut_off = f"Some runs did not finish: {', '.join(view.unfinished)}. The numbers cover only the part that ran."
     page = Page(
         title=title_of(view),
         question=view.question or title_of(view),
@@ -107,7 +107,7 @@ def _cut(text: str) -> str:
 def _warnings(view: ReportView) -> Section | None:
     names = [target.name for target in view.targets]
     found = tuple((_cut(each.text), where(each, view.comparison, names)) for each in warnings_of(view.comparison))
-    return Section("Before believing these numbers", (Points(found),), "Warnings") if found else None
+    return Section("Caveats", (Points(found),), "Warnings") if found else None
 
 
 def _compared(view: ReportView, pictures: Sequence[Picture]) -> Section | None:
@@ -117,7 +117,7 @@ def _compared(view: ReportView, pictures: Sequence[Picture]) -> Section | None:
         return None
     said = [*ratio_text.sentences(view.comparison), *ratio_text.knees(view.comparison)]
     points = [Points(tuple((sentence, "") for sentence in said))]
-    title = "Side by side" if len(view.targets) > 1 else "Over the repeats"
+    title = "Side by side" if len(view.targets) > 1 else "Across repeats"
     in_words = len(view.phase_names) > 1 and 0 < len(said) <= SENTENCES_MAX
     return Section(title, (*(points if in_words else ()), *pictures, table), title)
 
@@ -127,7 +127,7 @@ def _runs(view: ReportView) -> Section | None:
     if table is None:
         return None
     content = csv_of(history_of(view.stored, valid_only=True))
-    data = Download("kvbench-runs.csv", "These figures as CSV, a row per run that counts", content, "text/csv")
+    data = Download("kvbench-runs.csv", "These figures as CSV, one row per valid run", content, "text/csv")
     return Section("Each run" if view.repeats > 1 else "All figures", (table, data), "Figures")
 
 
@@ -136,7 +136,7 @@ def _fairness(view: ReportView) -> Section:
     blocks: list[Block] = [Cards(tuple(facts.target_card(target) for target in view.targets))]
     operations = facts.operations_table(view)
     if operations is not None:
-        blocks += [Paragraph("What each operation was on the wire, and what its answer promises:"), operations]
+        blocks += [Paragraph("The requests that each operation sent, and their guarantees:"), operations]
     return Section("What was compared", tuple(blocks), "Set-up")
 
 

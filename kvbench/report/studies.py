@@ -57,7 +57,7 @@ def page_of_study(folder: Path, parts: Sequence[Path]) -> Page:
         title=question,
         question=question,
         answer=f"Each of the {len(parts)} workloads has its own answer, below.",
-        sure=f"What they say together is in {STUDY_PAGE}." if has_own else "",
+        sure=f"The overall answer is in {STUDY_PAGE}." if has_own else "",
         about=f"study {state.get('study', folder.name)}",
         sections=tuple(sections()),
         notes=tuple(f"{name}: {note}" for name, each in pages.items() for note in each.notes),

@@ -17,7 +17,7 @@ VERDICTS = {
     "generator-bound": "kvbench was the limit",
     "scheduler-bound": "The scheduler was the limit",
     "paced": "The schedule was the limit",
-    "unknown": "What was the limit is not known",
+    "unknown": "The limit is unknown",
 }
 FIGURES = (
     metrics.THROUGHPUT, metrics.P50, metrics.P99, metrics.P999, metrics.SERVER_CPU, metrics.MEMORY,
@@ -53,7 +53,9 @@ def side_by_side(view: ReportView) -> Table | None:
             cells.append(Cell(tuple(lines), key=figure.median))
         rows.append(tuple(cells))
     where = f" in phase {subject.phase}" if len(view.phase_names) > 1 else ""
-    note = f"Of {subject.operation}{where}: medians of the runs" + (", their range" if view.repeats > 1 else "")
+    note = f"Figures for {subject.operation}{where}: medians of the runs" + (
+        ", their range" if view.repeats > 1 else ""
+    )
     if len(view.targets) > 1:
         note += f", and ratios to {view.targets[0].name} ({ratio_text.how_sure_of_all(_ratios(view, subject))})"
     columns = [column_of(metric, subject.operation) for metric in FIGURES]
@@ -179,7 +181,7 @@ def pods_of(view: ReportView) -> Table | None:
 def _pods(found: Mapping[str, Any]) -> tuple[Cell, ...]:
     """The "scheduling" of one phase."""
     levels = [each["kept"] for each in (found.get("service_levels") or {}).values()]
-    kept = numbers.MISSING if not levels else "kept" if all(levels) else "not kept"
+    kept = numbers.MISSING if not levels else "met" if all(levels) else "not met"
     use, requests = found["use"], found["requests_per_pod"]
     on_node = use["pods"]
     return (
@@ -219,8 +221,8 @@ def faults_of(view: ReportView) -> Table | None:
     return Table(
         columns if has_runs else (columns[0], *columns[2:]),
         tuple(row if has_runs else (row[0], *row[2:]) for row in rows),
-        "Unavailable: the longest time without a success that the fault touches. Recovered: 90 % of the earlier rate "
-        "held for a second. Goodput: answers within the client's deadline. Unknown: failed, but may have been applied.",
+        "Unavailable: the longest time without a success around the fault. Recovered: 90 % of the earlier rate held"
+        " for a second. Goodput: answers within the client's deadline. Unknown: failed, but may have been applied.",
     )
 
 

@@ -30,7 +30,9 @@ SCALES = {
     metrics.MEMORY: (float(1 << 20), " (MiB)"), metrics.ERRORS: (0.01, " (%)"),
 }  # fmt: skip
 """The figures shown -> their divisor in a chart, and the unit if their title lacks one."""
-NOT_PAIRED = "Separate results are not pairs: a change between them may be the machine's. kvbench gate can confirm one."
+NOT_PAIRED = (
+    "Separate results are not pairs: a change between them may be due to the machine. kvbench gate can confirm one."
+)
 
 
 @dataclass(frozen=True)
@@ -72,13 +74,13 @@ def page_of_trend(runs: Sequence[StoredRun]) -> Page:
     series = _series(history, subject)
     about = f"workload {first.workload} · {len(history)} results · {first.started[:10]} to {last.started[:10]}"
     content = csv_of(history_of(runs, valid_only=True))
-    data = Download("kvbench-runs.csv", "These figures as CSV, a row per run that counts", content, "text/csv")
+    data = Download("kvbench-runs.csv", "These figures as CSV, one row per valid run", content, "text/csv")
     sections = [
         Section("Trend", (Picture(_chart(history, series, subject), about),), "Trend"),
         Section("Each result", (_table(series, subject, runs), data), "Results"),
     ]
     if warnings := tuple(_warnings(history, everything)):
-        sections.append(Section("Before believing these numbers", (Points(warnings),), "Warnings"))
+        sections.append(Section("Caveats", (Points(warnings),), "Warnings"))
     question = f"How has {first.workload} changed over {len(history)} results?"
     notes = (*invalid_notes(runs), *_machine_notes(history))
     return Page(question, question, _answer(series, subject), NOT_PAIRED, about, tuple(sections), notes)
@@ -176,6 +178,6 @@ def _machine_notes(history: Sequence[Result]) -> list[str]:
         if differences := machine_differences(history[0].manifest, result.manifest):
             by_difference.setdefault("; ".join(differences), []).append(result.name)
     return [
-        f"Measured on another machine than the first result ({difference}): {', '.join(names)}."
+        f"Measured on a different machine from the first result ({difference}): {', '.join(names)}."
         for difference, names in by_difference.items()
     ]

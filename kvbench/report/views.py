@@ -211,7 +211,7 @@ def open_results(folders: Sequence[Path]) -> ReportView:
         check_alike(runs)
     workloads = list(dict.fromkeys(artifact.context.workload for artifact in artifacts.values()))
     if len(workloads) > 1:
-        raise ArtifactError(f"runs of several workloads: {', '.join(workloads)}", "report on each of them alone")
+        raise ArtifactError(f"runs of several workloads: {', '.join(workloads)}", "report on each workload separately")
     return _view_of(runs, artifacts)
 
 

@@ -105,6 +105,8 @@ def render(page: Page) -> str:
         style = (folder / "page.css").read_text(encoding="utf-8")
         script = (folder / "page.js").read_text(encoding="utf-8")
     except (jinja2.TemplateNotFound, OSError) as error:
-        raise ArtifactError(f"kvbench is installed without a part of {TEMPLATE}", "install kvbench again") from error
+        raise ArtifactError(
+            f"the installation is incomplete: part of {TEMPLATE} is missing", "install kvbench again"
+        ) from error
     light, dark = ("".join(f"--{name}:{colours[theme]};" for name, colours in INKS.items()) for theme in (0, 1))
     return template.render(page=page, style=style, script=script, light=light, dark=dark)

@@ -74,7 +74,7 @@ def of_phase(result: PhaseResult, open_loop: bool) -> Verdict:
         return Verdict(SERVER_BOUND, f"each load thread waited for the server {100 * waited:.0f} % of its time or more")
     lacking = _what_pace_lacks(result)
     if lacking:
-        return Verdict(SERVER_BOUND, f"the server did not keep the offered rate: {lacking}")
+        return Verdict(SERVER_BOUND, f"the server did not sustain the offered rate: {lacking}")
     return Verdict(PACED, "all due requests were sent and completed at the offered rate")
 
 

@@ -106,7 +106,7 @@ def _medians(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]]
     ]
     runs = min((reading.figure.runs for _, own in readings for reading in own if reading.figure), default=0)
     if not shown:
-        return f"{called(metric, findings.operation)} is not known of any run."
+        return f"{called(metric, findings.operation)} was not measured in any run."
     values = f"{called(metric, findings.operation)} is {listed(shown)}"
     if sum(len(own) for _, own in readings) == 1:
         return f"{values}, the median of {runs} run{'s' if runs > 1 else ''}."
@@ -115,10 +115,10 @@ def _medians(findings: Findings, readings: Sequence[tuple[Group, list[Reading]]]
 
 def _why_no_ratio(readings: Sequence[tuple[Group, list[Reading]]], runs: int) -> str:
     if runs < PAIRS_MIN:
-        return f"{'One run each is' if runs == 1 else f'{runs} runs each are'} too few to say how sure a difference is"
+        return f"{'One run each is' if runs == 1 else f'{runs} runs each are'} too few for a confidence interval"
     compared = (reading.compared for _, own in readings for reading in own if reading.compared is not None)
     reason = next((each.why_not for each in compared if each.why_not), "runs are missing")
-    return f"How sure a difference is cannot be said: {reason}"
+    return f"There is no confidence interval: {reason}"
 
 
 def how_sure(findings: Findings) -> str:
@@ -128,7 +128,7 @@ def how_sure(findings: Findings) -> str:
     if len(findings.everything.phases) > 1:
         medians += f", phase {findings.phase}"
     if runs < PAIRS_MIN:
-        return f"{medians}; fewer than {PAIRS_MIN} are too few for an interval of a ratio"
+        return f"{medians}; a confidence interval needs at least {PAIRS_MIN}"
     return f"{medians}; ratios with {100 * LEVEL:.0f} % intervals, which show no difference where they include 1"
 
 

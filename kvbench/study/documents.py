@@ -58,7 +58,7 @@ def notes(findings: Findings) -> list[str]:
     return [*beside, *why.sentences(findings), " ".join([f"{sure}.", *once])]
 
 
-CITED = "Published by others, on other machines, so there is no ratio to it:"
+CITED = "Published by others and measured on other machines, so not comparable:"
 
 
 def cited(findings: Findings) -> list[str]:
@@ -141,7 +141,7 @@ def answer_lines(findings: Findings, picture: str = "") -> list[str]:
     if findings.warnings:
         lines += [
             "",
-            "Before believing these numbers:",
+            "Caveats:",
             "",
             *(f"- {markdown_text(each)}" for each in findings.warnings),
         ]

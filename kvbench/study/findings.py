@@ -179,4 +179,4 @@ def _makers(runs: tuple[StoredRun, ...]) -> Iterator[str]:
     """More than one state of kvbench made the runs."""
     makers = dict.fromkeys(f"{run.manifest.get('kvbench')} ({run.manifest.get('commit', '')[:12]})" for run in runs)
     if len(makers) > 1:
-        yield f"the runs were made by {len(makers)} states of kvbench: {', '.join(makers)}"
+        yield f"the runs were made by {len(makers)} builds of kvbench: {', '.join(makers)}"

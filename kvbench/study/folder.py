@@ -122,7 +122,7 @@ def find_unfinished(plan: StudyPlan, parent: Path, say: Say) -> Path | None:
         return None
     changed = _changes(state, plan)
     if changed:
-        say(f"{newest} is unfinished, but the study has changed since ({changed}): beginning anew")
+        say(f"{newest} is unfinished, but the study has changed since ({changed}): starting over")
         return None
     return newest
 
@@ -169,8 +169,8 @@ def _locked(path: Path) -> int:
         os.close(descriptor)
         raise RunFailure(
             ExitCode.BAD_CONFIGURATION,
-            f"another kvbench is making the study in {path}",
-            "wait for it, or begin another one with --new",
+            f"another kvbench is running the study in {path}",
+            "wait for it, or start another one with --new",
         ) from None
     except OSError:
         # File systems without locks: nobody else is known to be there.

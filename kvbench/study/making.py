@@ -28,7 +28,7 @@ from kvbench.study.plan import QUICK, Cell, Part, StudyPlan
 from kvbench.targets.launch import check_startable
 from kvbench.targets.running import TargetError
 
-QUICK_WARNING = f"{QUICK}: every phase is cut short"
+QUICK_WARNING = f"{QUICK}: every phase is shortened"
 
 Missing = tuple[int, tuple[str, ...], Cell]
 """A run to be made: its block, the names of the block's cells in their order, and its own cell."""
@@ -60,7 +60,7 @@ class RunDisplay:
     def update(self, phase: PhaseView) -> None:
         """The phase under way."""
         left = time_left(self.rest_s + (phase.left_s or 0.0))
-        self._display.update(replace(phase, target=f"{self.run}, {left} to the end: {phase.target}"))
+        self._display.update(replace(phase, target=f"{self.run}, {left} left: {phase.target}"))
 
     def phase_done(self, phase: PhaseView) -> None:
         """Kept for the run's line, unless it is a check's reading of keys."""
@@ -114,9 +114,9 @@ def check_versions(folder: StudyFolder) -> None:
         if target["version"] != server.version:
             raise RunFailure(
                 ExitCode.BAD_CONFIGURATION,
-                f"{plan.called(cell)} was version {target['version']} in the runs that are there, and is"
-                f" {server.version} now",
-                f"begin anew with --new, or name the version in the study: {target['kind']}?version=...",
+                f"{plan.called(cell)} was version {target['version']} in the finished runs, but is {server.version}"
+                " now",
+                f"start over with --new, or name the version in the study: {target['kind']}?version=...",
             )
 
 
@@ -154,7 +154,7 @@ def make_missing(folder: StudyFolder, requests: dict[str, RunRequest], display: 
         display.say(note)
     others = steal_and_load()
     if others.state != OK:
-        warnings[f"{others.seen}, and what they take is in every figure: {others.remedy}"] = None
+        warnings[f"{others.seen}, which affects every figure: {others.remedy}"] = None
     for warning in warnings:
         display.say(f"warning: {warning}")
     with Interruption() as interruption:
@@ -201,7 +201,7 @@ class _Making:
             failure = self._make(cell, block, order)
             if failure is None:
                 self.forecast.note(cell, time.monotonic() - began)
-                then = f"; {time_left(self._left_s(left))} to the end" if left else ""
+                then = f"; {time_left(self._left_s(left))} left" if left else ""
                 self.display.tell(f"{run}, block {block}: {self._done(cell)}{then}")
                 continue
             if failure.code == ExitCode.INTERRUPTED:

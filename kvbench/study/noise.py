@@ -104,13 +104,15 @@ def answer(found: Sequence[Noise]) -> str:
 def how_sure(found: Sequence[Noise]) -> str:
     """What the shares come from."""
     pairs = min((len(each.differences) for each in found), default=0)
-    return f"{REPLAYS:,} gates each, replayed on {pairs} measured pairs: sides by a coin, losses added"
+    return (
+        f"{REPLAYS:,} gates each, replayed on {pairs} measured pairs: sides are assigned at random and losses are added"
+    )
 
 
 def tables(found: Sequence[Noise]) -> list[tuple[list[str], list[list[str]]]]:
     """For each target the titles of the columns and the lines."""
     titles = [
-        "pairs scatter by", "--fail", "regressed without a loss", "finds a loss of that", "of twice that",
+        "pairs scatter by", "--fail", "false alarms", "detects that loss", "detects twice that",
         "pairs taken",
     ]  # fmt: skip
     return [

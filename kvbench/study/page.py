@@ -64,7 +64,8 @@ def _forest(findings: Findings) -> Forest | None:
     sides = findings.groups[0].comparison.sides
     more = "more" if main.metric.higher_is_better else "less"
     described = (
-        f"Ratios to {sides[0].name}; {more} is better. A filled dot is a difference that is sure, a ring is none."
+        f"Ratios to {sides[0].name}; {more} is better. A filled dot marks a significant difference; a ring marks one"
+        " that is not."
     )
     legend = tuple(Entry(place, plan.called(cell)) for place, cell in enumerate(plan.cells))
     title = main.metric.titled(findings.operation)
@@ -84,7 +85,7 @@ def _what_was_done(findings: Findings) -> Section:
     blocks: list[Block] = [Paragraph(" ".join(study.description.split()))] if study.description else []
     if study.cited:
         blocks += [Paragraph(documents.CITED), Points(tuple((each, "") for each in documents.cited(findings)))]
-    return Section("What was done", (*blocks, Facts(tuple(documents.facts(findings)))), "Study")
+    return Section("Method", (*blocks, Facts(tuple(documents.facts(findings)))), "Study")
 
 
 def _reports(findings: Findings, folder: Path) -> Iterator[Section]:

@@ -337,6 +337,6 @@ def noise(findings: Findings) -> Drawing:
     panel.set_xticks(range(len(names)), names)
     panel.set_xlim(-0.5, len(names) - 0.5)
     panel.grid(False, axis="x")
-    panel.set(title="The second side beside the first, in each pair of equal servers", ylabel="difference (%)")
+    panel.set(title="The second side relative to the first, in each pair of identical servers", ylabel="difference (%)")
     _legend(drawing, targets)
     return drawing

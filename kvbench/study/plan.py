@@ -137,7 +137,7 @@ def _why_not_here(target: str) -> str:
         check_startable(parse_target(target))
     except TargetError as error:
         remedy = f": {error.remedy}" if error.remedy else ""
-        return f"{hide_password(target)} is left out, as {error.what}{remedy}"
+        return f"{hide_password(target)} is left out because {error.what}{remedy}"
     return ""
 
 

@@ -22,7 +22,8 @@ def update(findings: Findings, results: Path) -> Path:
         text = page.read_text(encoding="utf-8") if page.exists() else _new_page(findings)
         if text.count(BEFORE) != 1 or text.count(AFTER) != 1 or text.index(BEFORE) > text.index(AFTER):
             raise ArtifactError(
-                f"{page} has no place for the answer", f"add the lines {BEFORE} and {AFTER} where it shall stand"
+                f"{page} has no markers for the answer",
+                f"add the lines {BEFORE} and {AFTER} where the answer should go",
             )
         head, rest = text.split(BEFORE)
         measured = [f"{name}: {value}  " for name, value in facts(findings)]

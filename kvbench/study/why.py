@@ -29,7 +29,7 @@ def pace(findings: Findings, group: Group) -> list[list[str]]:
         return []
     sides = [side.of_phase(findings.phase).values() for side in group.comparison.sides]
     limits = [" or ".join(dict.fromkeys(map(limit_of, runs))) for runs in sides]
-    return [["the pace was set by", *limits]]
+    return [["limited by", *limits]]
 
 
 def sentences(findings: Findings) -> Iterator[str]:

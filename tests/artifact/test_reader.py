@@ -21,7 +21,7 @@ def test_folders_are_given_as_text_or_paths(tmp_path: Path) -> None:
     alone = str(tmp_path / "result" / "r01-etcd")
     assert list(read_result(alone).artifacts) == ["."]
     assert read(alone).folder == Path(alone) and len(read(alone).intervals)
-    with pytest.raises(ArtifactError, match="nothing holds no results of kvbench"):
+    with pytest.raises(ArtifactError, match="nothing holds no kvbench results"):
         read_result(str(tmp_path / "nothing"))
 
 

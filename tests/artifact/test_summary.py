@@ -91,7 +91,7 @@ def test_numbers_of_members_and_machine() -> None:
     assert run["machine"]["client_cpu_share"] == pytest.approx(12_345_678e-9 / 4.0)
     # Of 4 s of the machine, 2.4 s were busy; 1.0 s the server's and 0.012 s the client's.
     assert run["machine"]["other_cpu_share"] == pytest.approx((2.4 - 1.0 - 12_345_678e-9) / 4.0)
-    assert any("neither kvbench nor its servers took 35 %" in warning for warning in run["warnings"])
+    assert any("other than kvbench and its servers took 35 %" in warning for warning in run["warnings"])
 
 
 def test_a_machine_whose_time_is_stolen_is_warned_of() -> None:
@@ -172,7 +172,7 @@ def test_watch_events_cost_no_request() -> None:
         ({"error_text": "UNKNOWN: too many"}, "refused a request: UNKNOWN: too many"),
         ({"threads": []}, "cannot be ruled out"),
         ({"threads": [ThreadUse(1000, 950, 0)]}, "--load-threads"),
-        ({"duration_ns": 6_000_000_000}, "2 of 6 seconds had no success (longest row: 2)"),
+        ({"duration_ns": 6_000_000_000}, "2 of 6 seconds had no success (longest streak: 2)"),
     ],
 )
 def test_what_a_reader_must_know_is_warned_of(change: dict[str, Any], said: str) -> None:
@@ -230,7 +230,7 @@ def test_misses_are_told_by_operation() -> None:
 def test_a_thread_that_stood_still_is_warned_of() -> None:
     stalled = ThreadUse(wall_ns=1000, cpu_ns=200, run_delay_ns=0, waited_ns=500)
     found = entry_of(replace(phase_results.make(), threads=[stalled]))
-    assert any("stood still for 30 % of its time" in warning for warning in found["warnings"])
+    assert any("was stalled for 30 % of its time" in warning for warning in found["warnings"])
 
 
 def test_what_a_phase_that_was_cut_off_spent_is_not_known(tmp_path: Path) -> None:
@@ -274,7 +274,7 @@ def test_a_result_of_two_workloads_is_refused(tmp_path: Path) -> None:
 
 
 def test_folders_that_hold_no_results_are_named(tmp_path: Path) -> None:
-    with pytest.raises(ArtifactError, match="holds no results"):
+    with pytest.raises(ArtifactError, match="holds no kvbench results"):
         reader.read_result(tmp_path)
     (tmp_path / schema.MANIFEST).write_text("[1]")
     with pytest.raises(ArtifactError, match="not a JSON object"):

@@ -49,7 +49,7 @@ def test_only_pods_that_were_there_before_run_on_a_closed_node() -> None:
     found.nodes["a"].changed = 10
     for key, created in (("before", 9), ("after", 11)):
         found.take(Written(key, pod(key, "a").value, created=created))
-    assert found.problems() == ["after runs on a, which took no more pods when this one was created"]
+    assert found.problems() == ["after runs on a, which accepted no new pods when this one was created"]
 
 
 def test_room_is_free_again_when_a_pod_is_deleted() -> None:
@@ -64,8 +64,8 @@ def test_room_is_free_again_when_a_pod_is_deleted() -> None:
         ([pod(str(number), "a", cpu="1m") for number in range(4)], "request 4 of pods, of 3"),
         ([pod("1", "b")], "does not tolerate the taint k"),
         ([pod("1", "nowhere")], "which does not exist"),
-        ([pod("1", "a", nodeSelector={"host": "c"})], "does not want a node with such labels"),
-        ([pod("1", "a", affinity={"podAntiAffinity": ANTI}), pod("2", "a")], "are not to be near others"),
+        ([pod("1", "a", nodeSelector={"host": "c"})], "does not match the node's labels"),
+        ([pod("1", "a", affinity={"podAntiAffinity": ANTI}), pod("2", "a")], "violate pod anti-affinity"),
     ],
 )
 def test_what_is_wrong_is_found(written: list[Written], said: str) -> None:

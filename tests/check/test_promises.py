@@ -40,7 +40,7 @@ def test_a_zookeeper_watch_outlives_a_reconnect() -> None:
     watch = row(0, WATCH, ABSENT, 1, client=7, session=SESSIONS + 3)
     stale, last = (row(9, EVENT, value, 0, client=7, session=2 * SESSIONS + 3) for value in (12, 13))
     assert wrong("zookeeper", watch, *WRITES, last) == []
-    assert wrong("zookeeper", watch, *WRITES, stale) == ["key 0: a watch did not tell of the last write"]
+    assert wrong("zookeeper", watch, *WRITES, stale) == ["key 0: a watch did not report the last write"]
 
 
 def test_a_key_that_a_second_look_finds_is_not_lost() -> None:
@@ -109,11 +109,11 @@ def event(value: int, revision: int, time: int = 10) -> Row:
     ("events", "said"),
     [
         ((event(12, 3), event(13, 4)), []),
-        ((event(12, 3), event(12, 3), event(13, 4)), ["key 0: a watch told twice of revision 3"]),
-        ((event(13, 4), event(12, 3)), ["key 0: a watch told of revision 3 after revision 4"]),
-        ((event(13, 4),), ["key 0: a watch did not tell of revision 3"]),
-        ((event(12, 3),), ["key 0: a watch did not tell of revision 4"]),
-        ((event(12, 3), event(13, 4), event(99, 5)), ["key 0: a watch told of a value that nobody wrote"]),
+        ((event(12, 3), event(12, 3), event(13, 4)), ["key 0: a watch twice reported revision 3"]),
+        ((event(13, 4), event(12, 3)), ["key 0: a watch reported revision 3 after revision 4"]),
+        ((event(13, 4),), ["key 0: a watch did not report revision 3"]),
+        ((event(12, 3),), ["key 0: a watch did not report revision 4"]),
+        ((event(12, 3), event(13, 4), event(99, 5)), ["key 0: a watch reported a value that nobody wrote"]),
         ((event(12, 3), STANDS, event(12, 3), event(13, 4)), []),  # the watch was lost, and set anew
     ],
 )
@@ -127,9 +127,9 @@ def test_etcds_watches_tell_of_all_once_and_in_order(events: tuple[Row, ...], sa
         ((event(12, 0), event(13, 0)), []),
         ((event(13, 0),), []),
         ((event(13, 0), event(13, 0)), []),  # two watchers share it
-        ((event(13, 0), event(12, 0), event(13, 0)), ["key 0: a watch told of an older value after a newer one"]),
-        ((event(12, 0),), ["key 0: a watch did not tell of the last write"]),
-        ((), ["key 0: a watch did not tell of the last write"]),
+        ((event(13, 0), event(12, 0), event(13, 0)), ["key 0: a watch reported an older value after a newer one"]),
+        ((event(12, 0),), ["key 0: a watch did not report the last write"]),
+        ((), ["key 0: a watch did not report the last write"]),
     ],
 )
 def test_zookeepers_watches_end_with_the_last_write(events: tuple[Row, ...], said: list[str]) -> None:
@@ -143,7 +143,7 @@ def test_zookeepers_watchers_share_a_watch_within_a_session() -> None:
     lost = row(1, WATCH, ABSENT, 2, client=9, session=1)
     again = row(20, WATCH, ABSENT, 4, client=9, session=2)
     assert wrong("zookeeper", *WRITES, LOOK, lost, again) == []
-    assert wrong("zookeeper", *WRITES, LOOK, lost) == ["key 0: a watch did not tell of the last write"]
+    assert wrong("zookeeper", *WRITES, LOOK, lost) == ["key 0: a watch did not report the last write"]
 
 
 @pytest.mark.parametrize("kind", ["etcd", "zookeeper"])

@@ -50,7 +50,7 @@ def test_a_proof_reads_as_a_story() -> None:
         "    0.001000   0.002000   2       replaced A by B in key 4 (revision 3)",
         "    0.003000   0.004000   3       found A in key 4, written at revision 2 (revision 3)",
         "",
-        "Times are seconds since the first of them began.",
+        "Times are seconds since the first operation began.",
     ]
 
 
@@ -59,8 +59,8 @@ def test_every_ending_has_its_words() -> None:
         row(0, 0, WRITE, 5, seen=UNKNOWN), row(0, 1, CAS, 6, 7, REFUSED), row(0, 1, DELETE), row(2, 3, READ, ABSENT)
     )
     said = text_of(Violation("", ()), operations)
-    assert "wrote A to key 0, or did not: there was no answer" in said
-    assert "was refused to replace B by C in key 0" in said
+    assert "wrote A to key 0 (outcome unknown: no response)" in said
+    assert "failed to replace B with C in key 0" in said
     assert "deleted key 0" in said and "found nothing in key 0" in said
 
 

@@ -35,7 +35,7 @@ WRITES = (row(WRITE, 0, 11, 2), row(WRITE, 1, 12, 3), row(WRITE, 5, 13, 4), row(
         (9, 0, 0, 9, ""),
         (0, 14, 1, 5, "a range at revision 5 did not find what revision 3 wrote to key 1"),
         (0, 11 + 12, 2, 5, "a range at revision 5 did not find what revision 5 wrote to key 0"),
-        (5, 99, 1, 9, "a range at revision 9 found other values than there were"),
+        (5, 99, 1, 9, "a range at revision 9 returned values that the store did not hold"),
         (9, 99, 1, 9, "a range at revision 9 found 1 keys where there were 0"),
     ],
 )

@@ -69,7 +69,7 @@ def test_a_watch_that_does_not_see_each_event_once_and_in_order(seen: Rows) -> N
 
 def test_a_gap_is_named() -> None:
     found = violations(HISTORY_ROWS, ALL, EVENTS[:1] + EVENTS[2:])
-    assert found == ["watch 0: event 1 should be (revision, key, value) (3, 1, 2), and it is (4, 0, 0)"]
+    assert found == ["watch 0: event 1 should be (revision, key, value) (3, 1, 2), but is (4, 0, 0)"]
 
 
 def test_an_event_of_another_value_than_was_written() -> None:

@@ -36,7 +36,7 @@ def test_no_difference_says_which_one_would_have_been_seen() -> None:
 def test_one_pair_is_too_few() -> None:
     text, sure = found(*side("etcd", 100, pairs=1), *side("raft", 150, pairs=1))
     assert "1.50 times as many as etcd" in text and " to " not in text
-    assert sure == "1 pair: too few to say how sure that is."
+    assert sure == "1 pair: too few for a confidence interval."
 
 
 def test_of_many_targets_the_nearest_and_the_last_are_named() -> None:
@@ -81,13 +81,13 @@ def test_a_fault_is_not_blamed_for_what_began_before_it() -> None:
     cost = {"unavailable_s": 27.8, "unavailable_from_s": 2.2, "failed": 9}
     fault = {"what": "leader killed", "title": "leader killed", "at_s": 10.0, "operations": {"put": cost}}
     text, _ = found(entry("etcd", 1, 100.0, faults=[fault]))
-    assert "It had begun before the fault, by 7.80 s on etcd" in text and "something else was the cause." in text
+    assert "The outage began before the fault, by 7.80 s on etcd" in text and "so it had another cause." in text
     text, _ = found(entry("etcd", 1, 100.0, faults=[{**fault, "at_s": 2.3}]))
-    assert "begun before" not in text
+    assert "began before" not in text
 
 
 def test_every_answer_says_when_kvbench_was_the_limit() -> None:
     cost = {"unavailable_s": 1, "failed": 9}
     fault = {"what": "leader killed", "title": "leader killed", "operations": {"put": cost}}
     text, _ = found(entry("etcd", 1, 100.0, faults=[fault], verdict="generator-bound"))
-    assert text.endswith("kvbench itself was the limit of etcd (1.2.3): the store may do more.")
+    assert text.endswith("kvbench itself was the limit for etcd (1.2.3): the store may do more.")

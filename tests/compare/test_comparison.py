@@ -30,7 +30,7 @@ def test_a_repeat_whose_p99_is_no_fact_counts_in_no_ratio() -> None:
     assert ratio is not None and ratio.estimate == pytest.approx(2.0) and ratio.pairs == 2
     figure = found.figure(found.sides[1], "measure", "put", metrics.P99)
     assert figure is not None and (figure.runs, figure.is_doubtful) == (3, True)
-    assert "(3 pairs: too few to say how sure that is; p99: 2 pairs: too few" in ratio_text.sentences(found)[0]
+    assert "(3 pairs: too few for a confidence interval; p99: 2 pairs: too few" in ratio_text.sentences(found)[0]
 
 
 def test_memory_is_the_sum_of_all_members_and_unknown_when_one_is() -> None:

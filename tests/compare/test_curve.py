@@ -35,7 +35,7 @@ def test_a_curve_that_never_turns_up_has_none() -> None:
 
 def test_workloads_that_are_a_load_curve_get_a_sentence() -> None:
     said = ratio_text.knees(of_summary({"runs": curve([1, 1, 1, 90])}))
-    assert said == ["etcd (1.2.3): response time turns up beyond 4,000 requests/s (rate-2)"]
+    assert said == ["etcd (1.2.3): response time rises sharply beyond 4,000 requests/s (rate-2)"]
     assert ratio_text.knees(of_summary({"runs": curve([1, 1, 1, 1])})) == [
         "etcd (1.2.3): no knee up to 8,000 requests/s"
     ]

@@ -66,7 +66,8 @@ def test_figures_are_the_worst_of_a_phases_faults() -> None:
 def test_the_clients_rules_are_told_once() -> None:
     comparison = of_summary({"runs": [met("etcd", 1, cost(1.0, 5)), met("raft", 1, cost(1.0, 5))]})
     assert fault_costs.rules(comparison) == [
-        "clients: who loses a connection asks the next member after 10 ms; what failed is not sent again"
+        "clients: a client that loses its connection reconnects to the next member after 10 ms; failed requests are"
+        " not retried"
     ]
 
 

@@ -92,7 +92,7 @@ def test_the_command_prints_tables_or_json_and_refuses_what_is_none(
     assert main(["compare", str(folder)]) == 2
     assert "was written with schema 99; this kvbench reads up to 1" in capsys.readouterr().err
     assert main(["compare", str(tmp_path)]) == 2
-    assert "holds no results" in capsys.readouterr().err
+    assert "holds no kvbench results" in capsys.readouterr().err
 
 
 def test_a_run_without_a_success_is_nothing_to_compare(tmp_path: Path) -> None:

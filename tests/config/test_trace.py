@@ -143,7 +143,7 @@ def test_numbers_as_spreadsheets_write_them(text: str, value: int) -> None:
 
 @pytest.mark.parametrize("text", ["12,000", "12.000", "1.25E+07", "0.460", "12.5", "twelve", "1,23,456", "--1", "inf"])
 def test_numbers_that_may_be_two_or_none_are_refused(text: str) -> None:
-    with pytest.raises(ValueError, match=r"^(may be|was shortened|is no)"):
+    with pytest.raises(ValueError, match=r"^(may be|was shortened|is not)"):
         whole_number(text)
 
 

@@ -63,7 +63,7 @@ def test_pods_have_a_row_per_moment(folder: Path, tmp_path: Path) -> None:
         ("etcd-1", "0.0", "0"), ("etcd-1", "1.0", "200"),
     ]  # fmt: skip
     assert rows[1]["cpu_requested_p25"] == "0.08" and rows[-1]["target"] == "zookeeper"
-    with pytest.raises(ArtifactError, match="noted any pods"):
+    with pytest.raises(ArtifactError, match="recorded any pods"):
         export(folder, "pods-csv")
 
 

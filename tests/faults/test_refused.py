@@ -12,7 +12,7 @@ from kvbench.targets.spec import TargetSpecError, parse_target
 @pytest.mark.parametrize(
     ("command", "said"),
     [
-        ("run leader-killed --target etcd://127.0.0.1:1 --yes", "never broken by it"),
+        ("run leader-killed --target etcd://127.0.0.1:1 --yes", "only in clusters that it started"),
         ("run leader-killed --set faults.0.at_s=40", "ends after 30 s"),
         ("run leader-killed --set faults.0.every_s=10", "so that it is undone first"),
         ("run leader-killed --set faults.0.every_s=0.001 --set faults.0.for_s=0.0005", "times in one phase"),

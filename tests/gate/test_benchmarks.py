@@ -68,7 +68,7 @@ def test_files_made_in_turn_get_a_verdict(tmp_path: Path, written: dict, capsys:
 def test_two_files_are_no_pairs(tmp_path: Path, written: dict, capsys: pytest.CaptureFixture[str]) -> None:
     old, new = (str(write(tmp_path, written, f"{name}.json", 0, factor)) for name, factor in (("a", 1.0), ("b", 3.0)))
     assert main(["gate", "--baseline", old, "--candidate", new, "--fail", "mean:10%"]) == ExitCode.INCONCLUSIVE
-    assert "run both sides in turn, 6 times or more" in capsys.readouterr().out
+    assert "run the two sides alternately, 6 times or more" in capsys.readouterr().out
     assert main(["compare", old, new]) == ExitCode.OK
     assert "(3.00 x)" in capsys.readouterr().out
     assert main(["compare", old, new, "--json"]) == ExitCode.OK
@@ -79,14 +79,14 @@ def test_two_files_are_no_pairs(tmp_path: Path, written: dict, capsys: pytest.Ca
 @pytest.mark.parametrize(
     ("content", "said"),
     [
-        ("{", "is no whole JSON file"),
-        ("[" * 100_000, "is no whole JSON file"),
-        ("[]", "is not as pytest-benchmark writes its results"),
+        ("{", "is not a complete JSON file"),
+        ("[" * 100_000, "is not a complete JSON file"),
+        ("[]", "is not in pytest-benchmark's format"),
         ('{"benchmarks": [], "datetime": "2026-01-01T00:00:00"}', "holds no benchmark"),
-        ('{"benchmarks": [{"name": "a"}], "datetime": "2026-01-01T00:00:00"}', "is not as pytest-benchmark"),
+        ('{"benchmarks": [{"name": "a"}], "datetime": "2026-01-01T00:00:00"}', "is not in pytest-benchmark's format"),
         (
             '{"benchmarks": [{"name": "a", "stats": {"mean": NaN, "median": 1, "min": 1}}], "datetime": "2026-01-01"}',
-            "is not as pytest-benchmark",
+            "is not in pytest-benchmark's format",
         ),
         (None, "cannot be read: No such file"),
     ],
@@ -110,7 +110,10 @@ def test_unlike_machines_and_benchmarks(tmp_path: Path, written: dict, capsys: p
     fewer = write(tmp_path, written, "c.json", 1, 1.0, benchmarks=written["benchmarks"][:1])
     assert main(["gate", "--baseline", first, "--candidate", str(fewer), "--fail", "mean:1%"]) == 5
     assert "not judged: test_sum[1000]" in capsys.readouterr().out
-    for limit, said in (("p99:1%", "there are mean, median, min"), ("test_sim[10].mean:1%", 'mean "test_sum[10]"?')):
+    for limit, said in (
+        ("p99:1%", "have the figures mean, median, min"),
+        ("test_sim[10].mean:1%", 'mean "test_sum[10]"?'),
+    ):
         assert main(["gate", "--baseline", first, "--candidate", first, "--fail", limit]) == 2
         assert said in capsys.readouterr().err
     assert main(["gate", "--baseline", first, "--candidate", "etcd", "--fail", "mean:1%"]) == 2
@@ -126,4 +129,4 @@ def test_older_files_are_read_and_are_no_pair_with_todays(
     new = write(tmp_path, written, "new.json", 0, 1.0)
     assert main(["compare", str(old), str(new)]) == ExitCode.OK
     assert main(["gate", f"--baseline={old}", f"--candidate={new}", "--fail=mean:5%"]) == ExitCode.INCONCLUSIVE
-    assert "not written in turn" in capsys.readouterr().out
+    assert "not interleaved" in capsys.readouterr().out

@@ -57,7 +57,7 @@ def test_runs_of_two_commands_are_no_pairs(
         ("manifest.json", lambda text: text[: len(text) // 2], "is not valid JSON"),
         ("manifest.json", lambda text: text.replace(b'"schema": 1', b'"schema": 99'), "reads up to 1"),
         ("manifest.json", lambda text: text.replace(b'"name": "put"', b'"name": "get"'), "workload: get and put"),
-        ("manifest.json", lambda text: text.replace(b'"repeat": 1', b'"repeat": "a"'), "not as kvbench writes it"),
+        ("manifest.json", lambda text: text.replace(b'"repeat": 1', b'"repeat": "a"'), "not in kvbench's format"),
         ("intervals.parquet", lambda text: text[: len(text) // 2], "intervals.parquet"),
         ("events.jsonl", lambda text: b"", "belongs to no phase of this run"),
     ],
@@ -143,7 +143,7 @@ def test_a_file_says_what_options_do_not(tmp_path: Path, capsys: pytest.CaptureF
 @pytest.mark.parametrize(
     ("keys", "said"),
     [
-        ('fail = ["thruput:5%"]', 'gate.toml:4: gate.fail thruput:5%: no figure "thruput"'),
+        ('fail = ["thruput:5%"]', 'gate.toml:4: gate.fail thruput:5%: unknown figure "thruput"'),
         ("fail = [5]", "gate.toml:4: gate.fail has to be a list of strings, but contains 5"),
         ('fail = "p99:5%"\nbudget = "soon"', "gate.toml:5: gate.budget soon: write a time"),
         ('fail = "p99:5%"\nmax_pairs = 7', "gate.toml:5: gate.max_pairs 7: a gate evaluates after 6, 8"),

@@ -35,5 +35,5 @@ def test_several_figures_make_a_gate_slower_to_call_one_regressed() -> None:
 
 
 def test_a_metric_that_no_pair_knows_is_refused() -> None:
-    with pytest.raises(ValueError, match="no pair knows"):
+    with pytest.raises(ValueError, match="no pair has"):
         replay_gates({"p99.9": [np.nan]}, [0.1], [0.0])

@@ -31,7 +31,7 @@ def test_lines_say_what_is_sure(result: GateResult) -> None:
     assert "throughput:5%: regressed: 1,000 → 800 requests/s (-20 %); pair by pair -20 %, at best -20 %" in plain
     assert "allowed: down to -4.8 %" in plain and "allowed: up to +5 %" in plain
     assert "p99:5%: passed: 4.00 → 4.00 ms (0.0 %)" in text
-    assert "8 pairs (whole runs) in 90 s" in text and "pair 2, 5 other work" in text
+    assert "8 pairs (whole runs) in 90 s" in text and "differed between the two sides of pair 2, 5" in text
 
 
 def test_json_has_the_verdict_of_each_threshold(result: GateResult) -> None:

@@ -29,16 +29,16 @@ def test_thresholds_as_people_type_them(typed: str, text: str, limit: float) -> 
 @pytest.mark.parametrize(
     ("typed", "said"),
     [
-        ("thruput:5%", 'no figure "thruput": did you mean "throughput"?'),
-        ("latency:5%", "there are throughput, p50"),
-        ("p99", "how much worse may it be? Write p99:5%"),
+        ("thruput:5%", 'unknown figure "thruput": did you mean "throughput"?'),
+        ("latency:5%", "the figures are throughput, p50"),
+        ("p99", "the limit is missing; write p99:5%"),
         ("p99:5", "a percentage is needed, such as p99:5%"),
         ("p99:0%", "has to be above 0"),
         ("p99:-5%", "a percentage is needed"),
         ("p99:5000%", "at most 1,000"),
         ("stall:500", "a time with its unit is needed, such as stall:500ms"),
         ("errors:3", "a percentage is needed, such as errors:0.1%"),
-        ("", 'no figure ""'),
+        ("", 'unknown figure ""'),
     ],
 )
 def test_what_makes_no_sense_is_refused_with_an_example(typed: str, said: str) -> None:

@@ -64,7 +64,7 @@ def test_who_waits_for_another_process_is_told(monkeypatch: pytest.MonkeyPatch, 
         waiting.start()
         assert is_told.wait(60)
     waiting.join()
-    assert f"waiting for process {os.getpid()}, which compiles a small kernel: " in said[0]
+    assert f"waiting for process {os.getpid()}, which is compiling a small kernel: " in said[0]
 
 
 def test_who_is_told_to_stop_leaves_nothing(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -252,7 +252,7 @@ def test_a_cache_that_cannot_be_written_is_said_once_and_another_is_used(tree: P
     result, errors = finish(start(tree, blocked / "cache"))
     assert result["choose"] == COMPILED
     assert errors.count("cannot keep compiled code") == 1
-    assert "Set KVBENCH_CACHE" in errors and "Not a directory" in errors and "until the system clears it away" in errors
+    assert "Set KVBENCH_CACHE" in errors and "Not a directory" in errors and "using the temporary folder" in errors
     again, _ = finish(start(tree, blocked / "cache"))
     assert again["choose"] == LOADED
 
@@ -261,7 +261,7 @@ def test_a_cache_that_cannot_be_written_is_said_once_and_another_is_used(tree: P
 def test_a_full_disk_is_said_and_stops_nothing(tree: Path, tmp_path: Path) -> None:
     result, errors = finish(start(tree, tmp_path / "cache", NOTHING_WRITTEN + PROBE))
     assert result["choice"] in (0, 1)
-    assert errors.count("every start compiles anew. Set KVBENCH_CACHE") == 1
+    assert errors.count("every start compiles again. Set KVBENCH_CACHE") == 1
     assert not [path for path in tmp_path.rglob("*") if path.name.startswith(".new-") or path.suffix == ".lock"]
 
 

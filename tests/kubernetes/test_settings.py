@@ -44,7 +44,11 @@ def test_a_configuration_of_ones_own_counts_instead(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("text", "what"),
-    [("kind: Pod", "is no KubeSchedulerConfiguration"), ("a: [", "is not valid YAML"), ("", "is no KubeScheduler")],
+    [
+        ("kind: Pod", "is not a KubeSchedulerConfiguration"),
+        ("a: [", "is not valid YAML"),
+        ("", "is not a KubeScheduler"),
+    ],
 )
 def test_what_is_no_configuration(tmp_path: Path, text: str, what: str) -> None:
     path = tmp_path / "mine.yaml"
@@ -91,7 +95,7 @@ def test_choices_are_judged_by_the_users_configuration() -> None:
         ({"profiles": [{"pluginConfig": [{"name": "NodeAffinity", "args": {}}]}]}, "pluginConfig of NodeAffinity"),
         ({"profiles": [{"pluginConfig": [{"name": "NodeResourcesFit", "args": {"ignoredResources": ["a"]}}]}]}, "Fit"),
         ({"profiles": [{"schedulerName": "mine"}]}, "no profile default-scheduler"),
-        ({"profiles": 3}, "profiles is no list"),
+        ({"profiles": 3}, "profiles is not a list"),
         ({"percentageOfNodesToScore": 101}, "is 101: give a whole number"),
     ],
 )

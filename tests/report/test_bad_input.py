@@ -38,8 +38,8 @@ def cut(name: str) -> Change:
     ("change", "said"),
     [
         (manifest(schema=99), "was written with schema 99; this kvbench reads up to 1"),
-        (manifest(schema="x"), "manifest.json is not as kvbench writes it"),
-        (manifest(target=[1]), "manifest.json is not as kvbench writes it"),
+        (manifest(schema="x"), "manifest.json is not in kvbench's format"),
+        (manifest(target=[1]), "manifest.json is not in kvbench's format"),
         (cut("manifest.json"), "manifest.json is not valid JSON"),
         (cut("intervals.parquet"), "cannot read"),
         (cut("resources.parquet"), "cannot read"),

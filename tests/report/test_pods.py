@@ -41,7 +41,7 @@ def test_the_queue_and_the_nodes_have_charts(tmp_path: Path) -> None:
     assert queue is not None and nodes is not None
     titles = [panel.title for panel in queue.panels]
     assert titles == [
-        "pods bound per second", "pods without a node", "created to bound, p50 (ms)", "created to bound, p99 (ms)",
+        "pods bound per second", "pending pods", "created to bound, p50 (ms)", "created to bound, p99 (ms)",
         "requests to the store per second",
     ]  # fmt: skip
     bound, pending, *_, requests = queue.panels

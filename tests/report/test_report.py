@@ -78,7 +78,7 @@ def test_a_comparison_of_two_targets(tmp_path: Path) -> None:
     text, pictures = read_page(written[0])
     assert pictures == 6
     assert "How many puts can a cluster take from 1,000 clients?" in text
-    assert "etcd 3.7.3 answered the most put requests" in text and "1 pair: too few to say how sure that is." in text
+    assert "etcd 3.7.3 answered the most put requests" in text and "1 pair: too few for a confidence interval." in text
     assert "UNAVAILABLE 9" in text and "m3 486 MiB" in text
     assert "The server was the limit (server-bound)" in text
     assert "1 of 20 seconds had no success" in text
@@ -155,7 +155,7 @@ def test_several_folders_are_compared_on_one_page(tmp_path: Path) -> None:
     view = views.open_results([tmp_path / "before", tmp_path / "after"])
     assert [target.label for target in view.targets] == ["etcd 3.7.3 (before)", "etcd 3.7.3 (after)"]
     found = page.page_of(view)
-    assert "Not made in pairs, so how sure that is cannot be said." in found.sure
+    assert "Not run in pairs, so there is no confidence interval." in found.sure
     text, _ = read_page(write_page(found, tmp_path / "out")[0])
     assert "run 1" in text and "run 1000001" not in text
 
@@ -190,7 +190,7 @@ def test_phases_begin_at_the_same_place_for_all_runs(tmp_path: Path) -> None:
 def test_a_run_that_was_cut_off_is_reported_as_such(tmp_path: Path) -> None:
     results.write(tmp_path / "result", kinds=("etcd",), seconds=3, finish=False)
     text, pictures = read_page(report.write(tmp_path / "result", tmp_path / "out")[0])
-    assert "Not all of this came to its end: etcd-1" in text
+    assert "Some runs did not finish: etcd-1" in text
     assert "the phase was interrupted" in text
     assert pictures == 5
 
@@ -242,7 +242,7 @@ def test_a_folder_without_results_is_named(tmp_path: Path, make: bool) -> None:
     folder = tmp_path / "nothing"
     if make:
         folder.mkdir()
-    with pytest.raises(ArtifactError, match="nothing holds no results"):
+    with pytest.raises(ArtifactError, match="nothing holds no kvbench results"):
         report.write(folder, tmp_path / "out")
 
 

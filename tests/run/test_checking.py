@@ -65,8 +65,8 @@ def proof_of(command: Command) -> str:
         (wrong_store.RIGHT, "nothing lost", ""),
         (wrong_store.STALE, "WRONG: key ", "found ([A-Z]+|nothing) in key "),
         (wrong_store.FORGETFUL, "LOST: ", "wrote [A-Z]+ to key "),
-        (wrong_store.TWICE, "WRONG: key ", "a watch told twice of revision "),
-        (wrong_store.UNTOLD, "WRONG: key ", "a watch did not tell of revision "),
+        (wrong_store.TWICE, "WRONG: key ", "a watch twice reported revision "),
+        (wrong_store.UNTOLD, "WRONG: key ", "a watch did not report revision "),
         (wrong_store.HOLED, "WRONG: a range at revision ", "found [0-9]+ keys in the range from key "),
     ],
 )

@@ -15,7 +15,9 @@ from kvbench.run.request import ExitCode, RunFailure, RunRequest
 from kvbench.run.single import SingleRun
 
 Runner = Callable[[dict[tuple[str, int], RunFailure]], RunOutcome]
-DIED = RunFailure(ExitCode.TARGET_FAILED, "zookeeper: member m1 ended by itself", "see its log below", "out of memory")
+DIED = RunFailure(
+    ExitCode.TARGET_FAILED, "zookeeper: member m1 exited unexpectedly", "see its log below", "out of memory"
+)
 SILENT = RunFailure(ExitCode.INVALID_RUN, "etcd: not one request succeeded")
 
 
@@ -56,7 +58,7 @@ def test_a_failed_run_keeps_no_other_from_being_made(
     assert "failed: etcd: not one request succeeded; " in capsys.readouterr().err
     tell_failures(request_of_two, outcome)
     said = capsys.readouterr().err
-    assert said.count("member m1 ended by itself") == said.count("out of memory") == 1
+    assert said.count("member m1 exited unexpectedly") == said.count("out of memory") == 1
     assert said.splitlines()[-1] == "3 of 6 runs failed: zookeeper (repeat 1, 3), etcd (repeat 2)"
 
 

@@ -126,7 +126,7 @@ def test_a_server_that_dies_ends_the_run_with_what_it_had(kvbench: Start, kind: 
     leading(command).kill()
     code, _ = command.finish()
     assert code == ExitCode.TARGET_FAILED, command.text
-    assert "member m1 (signal 9) ended by itself" in command.text and "m1.log" in command.text
+    assert "member m1 (signal 9) exited unexpectedly" in command.text and "m1.log" in command.text
     (run,) = summary_of(command)["runs"]
     assert run["end_reason"] == "failed" and run["operations"]["put"]["completed"] > 0
     assert sum(run["operations"]["put"]["errors"].values()) > 0

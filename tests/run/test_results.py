@@ -25,7 +25,7 @@ def test_the_table_has_a_line_per_target_and_says_what_limited_it() -> None:
     assert row[2:] == ["put", "2,000", "1", "ms", "4", "ms", "5", "ms", "2", "4.32", "µs", "8", "MiB", "server-bound"]
     assert "etcd (1.2.3), measure: server-bound: each load thread waited" in text
     assert "put: etcd (1.2.3) has 2.00 times the throughput and 1.00 times the p99 response time of zookeeper" in text
-    assert "of zookeeper (1.2.3) (1 pair: too few to say how sure that is)" in text
+    assert "of zookeeper (1.2.3) (1 pair: too few for a confidence interval)" in text
     assert text.count("warning: ") == 1 and "warning: all 2 results: 2 failed" in text
 
 

@@ -106,8 +106,8 @@ def test_more_victims_than_necessary_are_found() -> None:
     )
     for victims, fault in (
         (("pod-0",), ""),
-        (("pod-0", "pod-2"), "pod-0 need not have given way; pod-2 need not have given way"),
-        (("pod-1",), "pod-1 gave way, which ran on another node; Insufficient cpu"),
+        (("pod-0", "pod-2"), "pod-0 was evicted unnecessarily; pod-2 was evicted unnecessarily"),
+        (("pod-1",), "pod-1 was evicted although it ran on another node; Insufficient cpu"),
     ):
         beside = Beside(workload)
         for number, node in enumerate("abab"):
@@ -116,4 +116,4 @@ def test_more_victims_than_necessary_are_found() -> None:
         assert [each.reason for each in beside.found.wrong] == [fault] * bool(fault)
         assert beside.found.is_good == (not fault) and beside.found.victims == len(victims)
     beside.take(5, "pod-5", Answer("b", victims=("pod-4",)))
-    assert "pod-4 gave way, whose priority is not lower" in beside.found.wrong[-1].reason
+    assert "pod-4 was evicted although its priority is not lower" in beside.found.wrong[-1].reason

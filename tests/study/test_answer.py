@@ -57,8 +57,8 @@ def test_places_are_told_apart(findings: Findings) -> None:
 def test_few_runs_give_figures_and_no_claim(findings: Findings) -> None:
     found = said(findings, (100.0,), (200.0,))
     assert found == (
-        "Throughput is 100 requests/s on etcd and 200 requests/s on zookeeper."
-        " One run each is too few to say how sure a difference is."
+        "Throughput is 100 requests/s on etcd and 200 requests/s on zookeeper. One run each is too few for a"
+        " confidence interval."
     )
 
 
@@ -85,7 +85,7 @@ def test_a_load_curve_is_answered_by_the_load_that_each_store_carries(tmp_path: 
     runs = [*curve([1, 1, 1, 90]), *curve([1, 1, 1, 1], target="raft")]
     found = replace(found, everything=of_summary({"runs": runs}))
     assert answer(found) == (
-        "Response time turns up beyond 4,000 requests/s for etcd (1.2.3). No knee was seen up to 8,000 requests/s"
+        "Response time rises sharply beyond 4,000 requests/s for etcd (1.2.3). No knee was seen up to 8,000 requests/s"
         " for raft (1.2.3)."
     )
     assert documents.notes(found) == [f"{how_sure(found)}."] and ", phase measure;" in how_sure(found)
@@ -125,7 +125,7 @@ def test_the_answer_in_a_readme_replaces_the_last_one_and_nothing_else(tmp_path:
         page.write_text(text.replace("Throughput", "Old") + "\n## Caveat\nMine.\n")
         assert readme.update(found, folder.path).read_text() == text + "\n## Caveat\nMine.\n"
         page.write_text("# Mine\n")
-        with pytest.raises(ArtifactError, match="has no place for the answer"):
+        with pytest.raises(ArtifactError, match="has no markers for the answer"):
             readme.update(found, folder.path)
 
 

@@ -64,7 +64,7 @@ def test_what_stands_beside_the_others_is_run_once(tmp_path: Path) -> None:
 def test_it_is_left_out_where_it_is_not_installed(tmp_path: Path) -> None:
     found = plan(tmp_path, 'targets = ["memory"]\nbeside = ["etcd?version=3.0.1"]\n[main]\nfigure = "throughput"')
     (why,) = found.left_out
-    assert why.startswith("etcd?version=3.0.1 is left out, as") and "servers install" in why
+    assert why.startswith("etcd?version=3.0.1 is left out because") and "servers install" in why
     assert [found.called(cell) for cell in found.cells] == ["memory"]
 
 
@@ -103,7 +103,7 @@ def test_how_much_shorter_decisions_explain(tmp_path: Path) -> None:
         "On raft a pod took 1.00 ms with rescan. kvbench decides 500 µs sooner, which alone makes that up to 2.00 times"
         " as fast; measured: 1.90 times (1.90 to 1.90)."
     )
-    assert why.pace(findings, groups[0]) == [["the pace was set by", "decisions", "the store"]]
+    assert why.pace(findings, groups[0]) == [["limited by", "decisions", "the store"]]
 
 
 def test_engines_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
@@ -118,7 +118,7 @@ def test_engines_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caps
     figures = {(each["variant"], each["figure"]): each for each in found["figures"]}
     assert figures["kvbench", "throughput"]["pairs"] == 5 and figures["rescan", "decision"]["median"] > 0
     page = (folder / "study.md").read_text()
-    assert "| throughput (pods / s) |" in page and "| the pace was set by | decisions | decisions |" in page
+    assert "| throughput (pods / s) |" in page and "| limited by | decisions | decisions |" in page
     # Runs that differ in nothing but who decides can be compared.
     assert main(["compare", *(str(folder / name) for name in ("rescan", "kvbench"))]) == ExitCode.OK
-    assert "decision about a pod" in capsys.readouterr().out
+    assert "decision time per pod" in capsys.readouterr().out

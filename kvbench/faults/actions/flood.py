@@ -58,7 +58,7 @@ class Flood(Action):
     summary = "Adds a second load that sends as fast as the store answers."
     whom = (ALL, *SINGLE, MAJORITY)
 
-    of: str = option(REQUESTS, "what it consists of.", choices=tuple(DEFAULT_COUNTS))
+    of: str = option(REQUESTS, "the kind of load to send.", choices=tuple(DEFAULT_COUNTS))
     count: int = option(
         0, "how many at a time. 0: " + ", ".join(f"{count:,} {of}" for of, count in DEFAULT_COUNTS.items()) + ".",
         most=max(COUNTS_MAX.values()),
@@ -76,7 +76,7 @@ class Flood(Action):
         if not 0 < for_s <= DURATION_S_MAX:
             raise OptionError("for_s", f"has to be above 0 and at most {DURATION_S_MAX} for a flood")
         if self.count > COUNTS_MAX[self.of]:
-            raise OptionError("count", f"can be at most {COUNTS_MAX[self.of]:,} for {self.of}, is {self.count:,}")
+            raise OptionError("count", f"can be at most {COUNTS_MAX[self.of]:,} for {self.of}, not {self.count:,}")
 
     def why_not(self, spec: TargetSpec) -> str:
         _, limit = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -64,7 +64,9 @@ class Session:
             self._tasks.append(asyncio.create_task(self._watch(connection, keys)))
         await self._until(lambda: self.standing == len(watches), deadline_ns)
         if self.standing < len(watches):
-            raise EngineError(f"only {self.standing} of {len(watches)} watches stood after {self._plan.timeout_s:g} s")
+            raise EngineError(
+                f"only {self.standing} of {len(watches)} watches were established after {self._plan.timeout_s:g} s"
+            )
 
     @property
     def all_connections(self) -> list[Connection]:

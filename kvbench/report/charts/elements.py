@@ -11,7 +11,7 @@ from kvbench.stats.verdict import POD
 OPERATIONS_MAX = 4
 PERCENTILES = {"p50": "p50", "p99": "p99", "p999": "p99.9"}
 """Name in artifacts -> on charts."""
-LONG = " Of long runs the faint line has every second, and the strong one the medians of its surroundings."
+LONG = " In long runs, the faint line shows every second and the bold line a moving median."
 LONG_S = 330.0
 """About as long as a chart's seconds can be told apart (layout.DENSE)."""
 MS, MIB = 1e6, float(1 << 20)
@@ -45,7 +45,7 @@ def room_from_zero(traces: Sequence[Trace]) -> Axis:
 
 def of_runs(view: ReportView, over_time: bool = False) -> str:
     """What a line is, where there are several runs or long ones."""
-    said = " Lines are medians over the runs, bands reach from the lowest to the highest." if view.repeats > 1 else ""
+    said = " Lines are medians over the runs; bands span the lowest to the highest." if view.repeats > 1 else ""
     return said + (LONG if over_time and view.end_s > LONG_S else "")
 
 

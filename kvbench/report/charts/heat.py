@@ -38,11 +38,11 @@ def heat_map(view: ReportView) -> Figure | None:
         )
         for target in shown
     )
-    which = " Of each target's first run." if view.repeats > 1 else ""
+    which = " Shows each target's first run." if view.repeats > 1 else ""
     return Figure(
         "heat-map",
         "Heat map of response time",
-        "The stronger the colour, the more of that moment's requests took so long." + which,
+        "The stronger the colour, the larger the share of requests with that response time." + which,
         panels,
         legend(view) if len(shown) < len(view.targets) else (),
     )

@@ -37,7 +37,7 @@ def load_curve(view: ReportView) -> Figure | None:
             panels.append(
                 Panel(
                     f"{operation}, {metric.name} (ms)", across, room_for(traces), tuple(traces), points=tuple(points),
-                    x_title="requests due per second", height=170,
+                    x_title="offered requests per second", height=170,
                 )
             )  # fmt: skip
     if not panels:
@@ -45,8 +45,8 @@ def load_curve(view: ReportView) -> Figure | None:
     return Figure(
         "load-curve",
         "Response time against load",
-        "Each point is one phase of the run at its own load. Beyond the knee more load brings longer waits rather than "
-        "more answers.",
+        "Each point is one phase of the run at its own load. Beyond the knee, more load raises response time rather"
+        " than throughput.",
         tuple(panels),
         legend(view),
     )

@@ -15,9 +15,9 @@ from kvbench.stats.verdict import POD
 
 PERCENT = 0.01
 USE = {
-    "cpu_requested": ("CPU requested of a node (%)", PERCENT),
-    "memory_requested": ("memory requested of a node (%)", PERCENT),
-    "node_pods": ("pods on a node", 1.0),
+    "cpu_requested": ("CPU requested per node (%)", PERCENT),
+    "memory_requested": ("memory requested per node (%)", PERCENT),
+    "node_pods": ("pods per node", 1.0),
 }
 
 
@@ -37,18 +37,18 @@ def queue(view: ReportView) -> Figure | None:
             panels.append(Panel(title, Axis(TIME, 0.0, view.end_s), room, traces, spans=own, height=height))
 
     add("pods bound per second", _bound, height=170)
-    add("pods without a node", lambda target: series.over_time(target.runs, series.pods_level("pending")))
+    add("pending pods", lambda target: series.over_time(target.runs, series.pods_level("pending")))
     for name in ("p50", "p99"):
         add(f"created to bound, {name} (ms)", _waited(name), MS)
     add("requests to the store per second", _noted("requests"))
-    add("bindings per second that came too late", _noted("conflicts"))
+    add("binding conflicts per second", _noted("conflicts"))
     if not panels:
         return None
     return Figure(
         "pods-over-time",
         "Pods over time",
-        "How many pods got a node, how many were there without one, and how long those had waited that got one. "
-        "Requests to the store include the nodes' leases." + of_runs(view, over_time=True),
+        "Pods bound, pods pending, and the time from creation to binding. Requests to the store include the nodes'"
+        " leases." + of_runs(view, over_time=True),
         tuple(panels),
         legend(view),
     )
@@ -81,10 +81,10 @@ def node_use(view: ReportView) -> Figure | None:
             )  # fmt: skip
     if not panels:
         return None
-    which = " Of each target's first run." if view.repeats > 1 else ""
+    which = " Shows each target's first run." if view.repeats > 1 else ""
     return Figure(
         "node-use",
-        "How the nodes were used",
+        "Node utilization",
         "The line is the median node. Half of all nodes are in the darker band, and all of them in the lighter one."
         + which,
         tuple(panels),

@@ -26,7 +26,7 @@ def ratios(view: ReportView) -> Forest | None:
             found = comparison.compared(side, subject.phase, subject.operation, metric)
             rows.append(Row(target.place, target.label, found.ratio, found.why_not))
         if any(row.ratio for row in rows):
-            hint = "more is better" if metric.higher_is_better else "less is better"
+            hint = "higher is better" if metric.higher_is_better else "lower is better"
             groups.append(Group(metric.title.partition(" (")[0], hint, tuple(rows)))
     if not groups:
         return None
@@ -35,8 +35,8 @@ def ratios(view: ReportView) -> Forest | None:
     return Forest(
         "ratios",
         "How they compare",
-        f"Ratios to {first.label}, for {subject.operation}: {sure}. A filled dot is a difference that is sure; a ring "
-        "is none, or one that these runs cannot confirm.",
+        f"Ratios to {first.label}, for {subject.operation}: {sure}. A filled dot marks a significant difference; a"
+        " ring marks one that these runs cannot confirm.",
         f"{first.letter} {first.label}",
         tuple(groups),
         legend(view),

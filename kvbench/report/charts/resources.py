@@ -40,7 +40,7 @@ def resources(view: ReportView) -> Figure | None:
     return Figure(
         "memory-and-cpu",
         "Memory, CPU and disk",
-        "Of all members together. Dashed: the CPU that kvbench itself took." + of_runs(view, over_time=True),
+        "Totals over all members. The dashed line is kvbench's own CPU use." + of_runs(view, over_time=True),
         tuple(panels),
         (*legend(view), Entry(CLIENT, "kvbench, the client", CLIENT_DASH)),
         columns=2,
@@ -85,8 +85,7 @@ def memory_by_keys(view: ReportView) -> Figure | None:
     return Figure(
         "memory-by-keys",
         "Memory by number of keys",
-        "Memory of all members together while keys were written: where two lines have the same number of keys, their "
-        "memory compares." + of_runs(view),
+        "Total memory of all members while keys were written. Compare the lines at equal key counts." + of_runs(view),
         (panel,),
         legend(view),
     )

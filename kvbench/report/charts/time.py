@@ -41,17 +41,17 @@ def throughput(view: ReportView) -> Figure | None:
         entries = (*entries, Entry(None, "offered load", OFFERED_DASH))
     panels = [
         Panel(
-            "requests per second that succeeded", axis, room_from_zero(traces), tuple(traces),
+            "successful requests per second", axis, room_from_zero(traces), tuple(traces),
             spans=spans, ticks=ticks_of(view), height=210,
         )
     ]  # fmt: skip
     if any(bool(phase.result.errors.any()) for phase in view.phases()):
         failed = tuple(trace(target, series.by_second(target.runs, series.failures)) for target in view.targets)
-        title = "requests per second that failed"
+        title = "failed requests per second"
         panels.append(Panel(title, axis, room_from_zero(failed), failed, spans=unnamed(spans), height=90))
     if WATCH in view.operations:
         events = tuple(trace(target, series.by_second(target.runs, series.completed(WATCH))) for target in view.targets)
-        title = "events per second that watchers received"
+        title = "watch events per second"
         panels.append(Panel(title, axis, room_from_zero(events), events, spans=unnamed(spans), height=90))
     return Figure(
         "throughput",
@@ -87,13 +87,12 @@ def response_time(view: ReportView) -> Figure | None:
                     spans=unnamed(spans) if panels else spans, height=120,
                 )
             )  # fmt: skip
-    more = f" Of {len(known)} operations, the {most} most frequent."
+    more = f" Shows the {most} most frequent of {len(known)} operations."
     return Figure(
         "response-time",
         "Response time over time",
-        "From when a request was due to its answer, by the second of the answer. A gap is a second without answers."
-        + (more if len(known) > most else "")
-        + of_runs(view, over_time=True),
+        "Time from when a request was due until its response, plotted at the second of the response. Gaps are seconds"
+        " without responses." + (more if len(known) > most else "") + of_runs(view, over_time=True),
         tuple(panels),
         legend(view),
     )

@@ -135,7 +135,7 @@ def of_store(sources: Sources) -> Iterator[Family]:
         ("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction in store.", Figure.COMPACTED),
         ("etcd_debugging_mvcc_watcher_total", "Total number of watchers.", Figure.WATCHERS),
         ("etcd_debugging_mvcc_watch_stream_total", "Total number of watch streams.", Figure.STREAMS),
-        ("kvbench_leases", "Leases that live.", Figure.LEASES),
+        ("kvbench_leases", "Active leases.", Figure.LEASES),
     ):  # fmt: skip
         yield gauge(name, about, int(figure[which]))
     yield counter("kvbench_watch_responses_total", "Responses sent to watchers.", int(figure[Figure.WATCH_EVENTS]))
@@ -220,15 +220,17 @@ def of_network(sources: Sources) -> Iterator[Family]:
     yield counter("etcd_network_client_grpc_sent_bytes_total", "The total number of bytes sent to grpc clients.",
                   int(figure[Figure.BYTES_SENT]))  # fmt: skip
     yield gauge("kvbench_connections", "Connections open.", int(figure[Figure.LINKS]))
-    yield gauge("kvbench_calls", "Calls under way.", int(figure[Figure.CALLS]))
+    yield gauge("kvbench_calls", "Calls in progress.", int(figure[Figure.CALLS]))
     yield counter("kvbench_connections_accepted_total", "Connections accepted.", int(figure[Figure.ACCEPTED]))
-    yield counter("kvbench_connections_turned_away_total", "Connections closed at once for lack of a place.",
+    yield counter("kvbench_connections_turned_away_total", "Connections refused at the connection limit.",
                   int(figure[Figure.TURNED_AWAY]))  # fmt: skip
-    yield counter("kvbench_connections_displaced_total", "Idle connections closed to make place for new ones.",
+    yield counter("kvbench_connections_displaced_total", "Idle connections closed to make room for new ones.",
                   int(figure[Figure.DISPLACED]))  # fmt: skip
-    yield counter("kvbench_peers_refused_total", "Refused greetings of other members.", int(figure[Figure.STRANGERS]))
+    yield counter(
+        "kvbench_peers_refused_total", "Refused handshakes from other members.", int(figure[Figure.STRANGERS])
+    )
     yield counter("kvbench_tls_failures_total", "Connections on which TLS failed.", int(figure[Figure.TLS_FAILURES]))
-    yield counter("kvbench_connections_dropped_total", "Connections broken off for what the peer did.",
+    yield counter("kvbench_connections_dropped_total", "Connections closed because the peer misbehaved.",
                   int(figure[Figure.DROPPED]))  # fmt: skip
     yield gauge("kvbench_buffer_bytes", "Memory that requests and responses hold now.", int(figure[Figure.POOL_BYTES]))
     yield counter("kvbench_loop_turns_total", "Turns of the event loop.", int(figure[Figure.TURNS]))

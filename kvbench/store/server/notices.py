@@ -17,10 +17,10 @@ _COUNTERS = (Figure.TURNED_AWAY, Figure.DISPLACED, Figure.STRANGERS, Figure.TLS_
 _STRANGERS: dict[int, str] = {
     PeerError.OTHER_CLUSTER: "it belongs to another cluster or one of another size: are --peers and --cluster-token the"
     " same everywhere?",
-    PeerError.NOT_A_MEMBER: "it says that it is this member, or one that there is not: is each --member given once?",
-    PeerError.NO_PROOF: "it does not know this cluster's secret: it is no member, or some members were started by"
+    PeerError.NOT_A_MEMBER: "it claims to be this member, or one that does not exist: is each --member given once?",
+    PeerError.NO_PROOF: "it does not know this cluster's secret: it is not a member, or some members were started by"
     " --members and others by --member",
-    PeerError.OTHER_FORMAT: "it is another version of kvbench that speaks differently",
+    PeerError.OTHER_FORMAT: "it is a version of kvbench with an incompatible protocol",
 }
 
 
@@ -41,7 +41,7 @@ class Notices:
     def look(self) -> None:
         """Say what is new since the last look."""
         places = len(self._end.links) - int(self._end.state[0]["places_kept"])
-        why = f"all {places:,} places are taken (--connections)"
+        why = f"the limit of {places:,} is reached (--connections)"
         if turned_away := self._new(Figure.TURNED_AWAY):
             say(f"{turned_away:,} connections turned away: {why}")
         if displaced := self._new(Figure.DISPLACED):

@@ -89,9 +89,9 @@ def read_saved(path: Path, store: Store | None = None, report: Report | None = N
         if code == OUT_OF_MEMORY:
             raise SnapshotUnsuitable(f"{path} holds more than a member can: 16 GiB or 268,435,456 keys")
         if code < 0:
-            raise SnapshotDamaged(path, offset, REASONS.get(code, "it is no state of this store"))
+            raise SnapshotDamaged(path, offset, REASONS.get(code, "it does not hold this store's data"))
         if loaded is not None and not loaded.is_whole(int(stream[0]["index"])):
-            raise SnapshotDamaged(path, offset, "the state in it is not whole")
+            raise SnapshotDamaged(path, offset, "its data is incomplete")
         _check_end(path, file, hashed, offset)
     return SavedSnapshot(int(stream[0]["revision"]), FORMAT, size, hashed.sha256.hexdigest())
 
@@ -99,9 +99,9 @@ def read_saved(path: Path, store: Store | None = None, report: Report | None = N
 def _check_kind(path: Path, head: bytes) -> None:
     """Raises SnapshotUnsuitable for what this store has not written, or not this version of it."""
     if head[BOLT_MAGIC_AT:] == BOLT_MAGIC:
-        raise SnapshotUnsuitable(f"{path} is a snapshot of etcd's, not of the built-in store", "use etcdutl with it")
+        raise SnapshotUnsuitable(f"{path} is a snapshot of etcd, not of the built-in store", "use etcdutl with it")
     if head[: len(MAGIC_KIND)] != MAGIC_KIND:
-        raise SnapshotUnsuitable(f"{path} is no snapshot of the built-in store")
+        raise SnapshotUnsuitable(f"{path} is not a snapshot of the built-in store")
     if head[: len(MAGIC_BYTES)] != MAGIC_BYTES[: len(head)]:
         raise _newer(path)
 
@@ -125,7 +125,7 @@ def _check_end(path: Path, file: BinaryIO, hashed: _Hashed, offset: int) -> None
     if any(os.pread(file.fileno(), end - offset, offset)):
         raise SnapshotDamaged(path, offset, REASONS[LogDamage.STRAY_BITS])
     if os.pread(file.fileno(), DIGEST_BYTES, end) != hashed.sha256.digest():
-        raise SnapshotDamaged(path, end, "the SHA-256 at its end is not that of what is before it")
+        raise SnapshotDamaged(path, end, "the SHA-256 at its end does not match its contents")
 
 
 class _Loading:
@@ -207,7 +207,7 @@ def restore(root: Path, identities: dict[str, Identity], store: Store, report: R
     empty, each member's folder does. Raises SnapshotUnsuitable, OSError.
     """
     if not is_free(root):
-        raise SnapshotUnsuitable(f"{root} is not empty", "name an empty folder, or a new one: nothing is ever replaced")
+        raise SnapshotUnsuitable(f"{root} is not empty", "give a new or empty folder: existing data is never replaced")
     is_there = root.exists()
     root.parent.mkdir(parents=True, exist_ok=True)
     # Beside it, or in it: a disk that is mounted there is another file system.

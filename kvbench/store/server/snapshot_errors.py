@@ -19,5 +19,5 @@ class SnapshotDamaged(SnapshotError):
     """Its bytes are not what was saved."""
 
     def __init__(self, path: Path, offset: int, reason: str) -> None:
-        super().__init__(f"{path}, offset {offset}: {reason}", "nothing was done with it; take another copy")
+        super().__init__(f"{path}, offset {offset}: {reason}", "nothing was changed; use another copy")
         self.path, self.offset, self.reason = path, offset, reason

@@ -295,7 +295,7 @@ def test_idle_connections_give_way_to_new_ones(served: tuple[Serve, Client], goo
             kind, _, _, content = last_words(connection)[-1]
             assert (kind, content[4:8]) == (GOAWAY, bytes(4))
         assert all(_is_open(connection) for connection in many[-CONNECTIONS + 20 :])
-        until(lambda: f"idle connections closed for new ones: all {CONNECTIONS} places are taken" in server.said())
+        until(lambda: f"idle connections closed for new ones: the limit of {CONNECTIONS} is reached" in server.said())
     finally:
         for connection in many:
             connection.close()
@@ -314,7 +314,9 @@ def test_more_connections_with_calls_than_there_are_places(served: tuple[Serve, 
             flood(many[-1], watch)
         closed = sum(not _is_open(connection) for connection in many)
         assert 50 <= closed <= 60
-        until(lambda: f"connections turned away: all {CONNECTIONS} places are taken (--connections)" in server.said())
+        until(
+            lambda: f"connections turned away: the limit of {CONNECTIONS} is reached (--connections)" in server.said()
+        )
     finally:
         for connection in many:
             connection.close()

@@ -116,10 +116,10 @@ def test_a_damage_says_where(tmp_path: Path) -> None:
     ("content", "said"),
     [
         (b"kvsnap2\n" + bytes(600), "written by a later version"),
-        (bytes(16) + b"\xed\xda\x0c\xed"[::-1] + bytes(600), "no snapshot of the built-in store"),
-        (bytes(16) + (0xED0CDAED).to_bytes(4, "little") + bytes(600), "snapshot of etcd's"),
-        (b"", "no snapshot of the built-in store"),
-        (b"PK\3\4" * 200, "no snapshot of the built-in store"),
+        (bytes(16) + b"\xed\xda\x0c\xed"[::-1] + bytes(600), "not a snapshot of the built-in store"),
+        (bytes(16) + (0xED0CDAED).to_bytes(4, "little") + bytes(600), "snapshot of etcd, not"),
+        (b"", "not a snapshot of the built-in store"),
+        (b"PK\3\4" * 200, "not a snapshot of the built-in store"),
     ],
 )
 def test_what_is_no_snapshot_of_this_version(tmp_path: Path, content: bytes, said: str) -> None:
