@@ -1,4 +1,4 @@
-"""The manual agrees with the code: its tables, the README's first line, the commands and files that pages name."""
+"""The manual agrees with the code: its tables, the README's prerequisites, the commands and files that pages name."""
 
 import json
 import re
@@ -55,8 +55,8 @@ def test_the_tables_are_whole() -> None:
         assert len(widths) == 1, table
 
 
-def test_its_first_line_says_what_a_fresh_machine_needs() -> None:
-    first = README.splitlines()[0]
+def test_installation_starts_with_what_a_fresh_machine_needs() -> None:
+    first = README.partition("\n## Install\n")[2].splitlines()[0]
     for word in ("Python 3.11", "make", "apt-get install", "python3-venv", "Debian 12"):
         assert word in first
 
@@ -102,7 +102,7 @@ def test_every_command_it_shows_would_be_accepted(
         if isinstance(command, click.Group):
             assert arguments in (["--help"], ["--version"])
             return
-        if command.name in ("report", "compare", "export"):
+        if command.name in ("report", "compare", "export", "mark"):
             # Their folders are examples.
             for each in arguments:
                 if each.startswith("results/"):
