@@ -6,6 +6,7 @@ import click
 
 from kvbench.cli.overview import SectionedGroup, show_version
 from kvbench.cli.paths import UserPath
+from kvbench.cli.record_options import record
 from kvbench.cli.serve_security import security_options
 
 CONTEXT = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
@@ -25,6 +26,9 @@ class SchedulerName(click.Choice):  # type: ignore[type-arg]  # Before click 8.2
 )
 def kvbench() -> None:
     """Benchmark etcd, ZooKeeper, a built-in Raft store and pod schedulers."""
+
+
+kvbench.add_command(record)
 
 
 @kvbench.command(short_help="Run a workload against targets.")

@@ -11,7 +11,7 @@ MANUAL = Path(__file__).resolve().parent.parent / "_docs"
 SECTIONS = {
     "Measure": ("run", "study", "schedule", "check", "mark"),
     "Compare": ("gate", "compare", "report", "export"),
-    "Prepare and clean up": ("list", "servers", "doctor", "calibrate", "clean"),
+    "Prepare and clean up": ("list", "record", "servers", "doctor", "calibrate", "clean"),
     "The built-in store": ("serve", "snapshot"),
 }
 EXIT_CODES = (

@@ -76,7 +76,7 @@ def load_workload(name: str | os.PathLike[str], settings: Sequence[str] = ()) ->
     _check_top_names(top)
     top.table("gate", GATE)
     question, description = " ".join(top.text("question").split()), top.text("description").strip()
-    plan = capped(_plan(top), top.table("load", LOAD).number("max_rate_ops_s"))
+    plan = capped(_plan(top, path.parent), top.table("load", LOAD).number("max_rate_ops_s"))
     faults = faults_of(top, plan.phases)
     return Workload(
         path.stem, question, plan, description, path, tuple(settings), tuple(document.notes), faults=faults,
@@ -155,9 +155,15 @@ def _check_top_names(top: Table) -> None:
         top.fail_unknown(key, known)
 
 
-def _plan(top: Table) -> Plan:
+def _plan(top: Table, folder: Path) -> Plan:
     load, watch = top.table("load", LOAD), top.table("watch", WATCH)
     keys = _keys(top.table("keys", KEYS))
+    if top.text("recording"):
+        from kvbench.config.replay import replay_plan  # pandas is slow to import
+
+        return replay_plan(top, folder, keys.prefix)
+    if load.number("speed") != 1:
+        load.fail("speed", "applies only to workloads from `kvbench record`; set a phase's rate_ops_s instead")
     values = _values(top.table("values", VALUES))
     operations = _operations(top.table("operations", {}), keys)
     if not operations:

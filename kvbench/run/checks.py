@@ -86,6 +86,10 @@ def check_runnable(request: RunRequest, progress: Progress = silent) -> None:
         placing = request.workload.placing
         if request.workload.plan.check and placing is None and request.engine != "fast":
             raise ConfigError("check = true needs the fast engine, which keeps the history: leave --engine out")
+        if request.workload.plan.replay and (request.engine != "fast" or request.workload.plan.threads > 1):
+            raise ConfigError("a recording is replayed by one thread: leave out --engine and --load-threads")
+        if request.workload.plan.replay and request.workload.plan.check:
+            raise ConfigError("a recording cannot be checked for consistency")
         check_plan(request.workload.plan, target)
         problem = (
             memory.why_not(target.spec, request.workload.placing)

@@ -60,6 +60,8 @@ def _check(request: RunRequest) -> None:
         raise ConfigError(
             f"--workers: {request.workload.name} places pods, which runs on a single machine; leave it out"
         )
+    if request.workload.plan.replay:
+        raise ConfigError("a recording is replayed by one thread: leave out --workers")
     if request.engine != "fast":
         raise ConfigError("--workers run the fast engine: leave --engine out")
     if request.workload.plan.check:

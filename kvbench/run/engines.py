@@ -7,6 +7,7 @@ from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.load.interface import LoadEngine
 from kvbench.load.plan import Plan
 from kvbench.run.request import Display
+from kvbench.targets.cache import Progress, silent
 from kvbench.targets.kubernetes import LocalKubernetes
 from kvbench.targets.running import RunningTarget
 from kvbench.targets.spec import KUBERNETES, MEMORY, TargetSpec
@@ -44,6 +45,7 @@ def make_engine(
     addresses: list[str],
     placing: PodsWorkload | None = None,
     running: RunningTarget | None = None,
+    warn: Progress = silent,
 ) -> LoadEngine:
     """An engine that is not open yet. ``name``: "fast", "grpcio", or CONTROL with ``placing``. Raises EngineError.
 
@@ -71,6 +73,10 @@ def make_engine(
         from kvbench.control.engine import ControlEngine
 
         return ControlEngine(placing, plan, spec.kind, addresses, spec.credentials)
+    if plan.replay:
+        from kvbench.load.replay_engine import ReplayEngine
+
+        return ReplayEngine(plan, spec.kind, addresses, spec.credentials, spec.is_local, warn)
     from kvbench.load.engine import FastEngine
 
     return FastEngine(plan, spec.kind, addresses, credentials=spec.credentials)

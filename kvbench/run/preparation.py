@@ -14,6 +14,8 @@ def directories_needed(plan: Plan) -> int:
     A phase that ends by time may insert more than there is room for; ZooKeeper then answers ZK_NO_NODE, which is
     counted like every error.
     """
+    if plan.replay:
+        return plan.replay.directories
     if not plan.keys.fanout:
         return 0
     keys = plan.keys.count
