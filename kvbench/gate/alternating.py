@@ -208,7 +208,7 @@ def for_turns(plan: Plan, seconds: int) -> Plan:
     measured = [phase for phase in plan.phases if phase.measured]
     if len(measured) != 1:
         raise ValueError(f"the workload has {len(measured)} measured phases")
-    if measured[0].arrival in ("ramp", "steps"):
+    if plan.replay or measured[0].arrival in ("ramp", "steps"):
         raise ValueError("its load changes while it runs")
     phases = [
         replace(phase, duration_s=seconds * TURN_S, count=0)

@@ -41,6 +41,8 @@ def save_replay(
     for setting in workload.settings:
         document.override(setting)
     values = document.values
+    if workload.plan.replay:
+        values["recording"] = workload.plan.replay.path
     lengths = {phase.name: phase.duration_s or math.inf for phase in workload.plan.phases}
     values["faults"] = [
         _table(_as_planned(each, occurrences, lengths[each.fault.phase]))
