@@ -14,8 +14,8 @@ Gate = Callable[..., dict[str, Any]]
 
 @pytest.fixture
 def kvbench_gate(tmp_path: Path) -> Gate:
-    """Call it as `kvbench gate`, with its options as arguments. The test fails when the candidate is worse, and is
-    skipped when that is not clear. Returns what `kvbench gate --json` prints.
+    """Call it as `kvbench gate`, with its options as arguments. The test fails if the candidate is worse, fails more
+    requests or does not recover. Other unclear verdicts skip it. Returns what `kvbench gate --json` prints.
     """
 
     def gate(
@@ -57,9 +57,9 @@ def kvbench_gate(tmp_path: Path) -> Gate:
             code = explain(error, command)
             pytest.fail(f"no verdict: {error} (exit code {code} of kvbench gate)", pytrace=False)
         said = "\n".join(reports.lines(result))
-        if result.verdict == "regressed":
+        if result.verdict == "regressed" or shows_failures(result.findings):
             pytest.fail(said, pytrace=False)
-        if result.verdict == "inconclusive" and (options.inconclusive == "fail" or shows_failures(result.findings)):
+        if result.verdict == "inconclusive" and options.inconclusive == "fail":
             pytest.skip(said)
         return reports.as_document(result)
 

@@ -4,13 +4,18 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from kvbench.compare.comparison import Comparison, Side, hold_same_keys
-from kvbench.compare.metrics import MEMORY
+from kvbench.compare.metrics import MEMORY, THROUGHPUT
 from kvbench.compare.warnings import warning_lines
 from kvbench.gate.verdict import Finding, Verdict
+from kvbench.stats.verdict import PACED
 
 ALTERNATING = "alternating load"
 WHOLE_RUNS = "whole runs"
 STORED = "stored runs"
+FIXED_RATE = (
+    "the workload offers a fixed rate, so the throughput limit cannot detect a slower candidate that still keeps up:"
+    " gate p99 or server-cpu, or use a closed-loop workload such as put"
+)
 
 
 @dataclass(frozen=True)
@@ -45,4 +50,7 @@ def warnings_of(baseline: Side, candidate: Side, phase: str, findings: Sequence[
     runs = [*baseline.of_phase(phase).values(), *candidate.of_phase(phase).values()]
     if any(finding.threshold.metric is MEMORY for finding in findings) and not hold_same_keys(runs):
         found.append("the runs wrote different numbers of keys, which affects their memory: end the phase by count")
+    is_paced = any(run.get("loop") == "open" or run.get("verdict") == PACED for run in runs)
+    if is_paced and any(finding.threshold.metric is THROUGHPUT for finding in findings):
+        found.insert(0, FIXED_RATE)
     return tuple(found)

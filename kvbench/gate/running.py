@@ -9,12 +9,14 @@ from kvbench.artifact.summary import write_result
 from kvbench.compare.comparison import Side, name_of
 from kvbench.compare.folders import StoredRun, read_runs, side_of
 from kvbench.compare.identity import server_commit
+from kvbench.compare.metrics import THROUGHPUT
 from kvbench.gate import verdict, verdict_text
 from kvbench.gate.pairs import PairMaker, Quiet
-from kvbench.gate.result import ALTERNATING, WHOLE_RUNS, GateResult, warnings_of
+from kvbench.gate.result import ALTERNATING, FIXED_RATE, WHOLE_RUNS, GateResult, warnings_of
 from kvbench.gate.stored import check_valid
 from kvbench.gate.thresholds import Threshold
 from kvbench.gate.verdict import LOOKS, Finding, Verdict
+from kvbench.load.plan import Phase
 from kvbench.run.checks import check_all
 from kvbench.run.engines import compile_kernels
 from kvbench.run.interrupt import Interruption
@@ -33,6 +35,11 @@ class GateRequest:
     alternates: bool
     self_test: bool = False
 
+    @property
+    def phase(self) -> Phase:
+        """The phase that relative limits apply to: the last measured one."""
+        return [phase for phase in self.run.workload.plan.phases if phase.measured][-1]
+
 
 def carry_out(request: GateRequest, display: Display) -> GateResult:
     """Make pairs and judge them.
@@ -41,6 +48,8 @@ def carry_out(request: GateRequest, display: Display) -> GateResult:
     """
     for warning in check_all(request.run, display.say):
         display.say(f"warning: {warning}")
+    if request.phase.rates_ops_s and any(threshold.metric is THROUGHPUT for threshold in request.thresholds):
+        display.say(f"warning: {FIXED_RATE}")
     for note in request.run.workload.notes:
         display.say(note)
     with Interruption() as interruption:
@@ -69,8 +78,7 @@ class _Gate:
 
     @property
     def phase(self) -> str:
-        """The last measured one."""
-        return [phase.name for phase in self.request.run.workload.plan.phases if phase.measured][-1]
+        return self.request.phase.name
 
     @property
     def elapsed_s(self) -> float:

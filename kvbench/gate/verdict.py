@@ -118,7 +118,9 @@ def judge(
         for threshold in thresholds
     ]
     if not any(threshold.metric is ERRORS for threshold in thresholds):
-        findings += _excess_failures(baseline, candidate, pairs[:look], ranks(look, 1, in_looks)[0])
+        at_look = _excess_failures(baseline, candidate, pairs[:look], ranks(look, 1, in_looks)[0])
+        # Only a look can prove a regression, but failures in the pairs made since then also prevent a pass.
+        findings += at_look or _excess_failures(baseline, candidate, pairs, rank=0)
     return [replace(finding, pairs_least=_pairs_least(finding, gated, in_looks)) for finding in findings]
 
 
@@ -280,14 +282,11 @@ def _decided(threshold: Threshold, worse: Floats, bounds: tuple[int, int]) -> Fi
 
 
 def _limited(threshold: Threshold, baseline: Side, candidate: Side, phase: str, pairs: Sequence[int]) -> Finding:
-    """An absolute limit holds in every run of the candidate. Below LOOKS[0] pairs nothing has passed yet."""
+    """An absolute limit holds in every measured phase of the candidate. Below LOOKS[0] pairs nothing has passed yet."""
     operation = threshold.operation or main_operation(baseline, phase)
     worst = []
     for side in (baseline, candidate):
-        if threshold.metric is ERRORS:
-            values = [ERRORS.read(run, operation) for run in side.runs if run["repeat"] in pairs]
-        else:
-            values = _values(threshold, side, phase, pairs, operation)
+        values = [threshold.metric.read(run, operation) for run in side.runs if run["repeat"] in pairs]
         worst.append(max((value for value in values if value is not None), default=None))
     if worst[1] is None:
         why = f"no pair has {threshold.metric.name} of {operation}" if pairs else ""

@@ -25,6 +25,7 @@ def run_pytest(folder: Path, test: str) -> str:
 def test_a_verdict_on_stored_runs_is_a_tests(tmp_path: Path) -> None:
     results.write(tmp_path / "runs", repeats=6, seconds=2)
     results.write(tmp_path / "few", repeats=3, seconds=2)
+    results.write(tmp_path / "errors", repeats=1, seconds=4)
     said = run_pytest(
         tmp_path,
         """
@@ -37,12 +38,15 @@ def test_too_few(kvbench_gate):
     kvbench_gate(baseline="few", candidate="few", fail="throughput:5%")
 def test_too_few_but_fine(kvbench_gate):
     assert kvbench_gate(baseline="few", candidate="few", fail="throughput:5%", inconclusive="pass")
+def test_more_errors(kvbench_gate):
+    kvbench_gate(baseline="errors", candidate="errors", fail="throughput:900%", inconclusive="pass")
 def test_no_such_folder(kvbench_gate):
     kvbench_gate(baseline="no/such", candidate="runs", fail="throughput:5%")
 """,
     )
-    assert "2 failed, 2 passed, 1 skipped" in said, said
+    assert "3 failed, 2 passed, 1 skipped" in said, said
     assert "FAILED test_mine.py::test_much_worse - Failed: regressed: zookeeper" in said
+    assert "test_more_errors - Failed: inconclusive" in said
     assert "no verdict: there is no folder no/such (exit code 2 of kvbench gate)" in said
 
 

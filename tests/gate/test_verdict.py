@@ -7,7 +7,7 @@ from kvbench.cli.gate_options import GateOptions
 from kvbench.cli.gating import exit_code
 from kvbench.compare.comparison import Side
 from kvbench.gate import verdict, verdict_text
-from kvbench.gate.result import STORED
+from kvbench.gate.result import FIXED_RATE, STORED, warnings_of
 from kvbench.gate.thresholds import parse_threshold, parse_thresholds
 from kvbench.gate.verdict import LOOKS, LOWER_RANKS, Verdict
 from tests.compare.entries import with_p99
@@ -173,3 +173,27 @@ def test_no_recovery_is_worse_than_any_time(never: int, expected: Verdict) -> No
     )
     (found,) = verdict.replay(parse_thresholds(("recovery:20%",)), baseline, candidate, "measure", True)
     assert found.verdict == expected and f"did not come back in {never} of 6" in verdict_text.sentence(found)
+
+
+def test_failures_after_the_last_look_prevent_a_pass() -> None:
+    sides = failing("a", [0] * 7), failing("b", [0] * 6 + [5000])
+    findings = verdict.replay(parse_thresholds(("p50:5%",)), *sides, "measure", True)
+    assert exit_code(GateOptions(inconclusive="pass"), verdict.overall(findings), findings) == 5
+
+
+def test_a_stall_limit_covers_every_measured_phase() -> None:
+    (early,) = side("b", [1.0], phase="early").runs
+    early["operations"]["put"]["response_time_ns"]["max"] = 2e9
+    candidate = Side("b", "b", (early, *side("b", [1.0]).runs))
+    (found,) = verdict.replay(parse_thresholds(("stall:1s",)), side("a", [1.0]), candidate, "measure", True)
+    assert (found.verdict, found.candidate_most) == (Verdict.REGRESSED, 2e9)
+
+
+@pytest.mark.parametrize(
+    ("loop", "limit", "warns"), [("open", "throughput", True), ("open", "p50", False), ("closed", "throughput", False)]
+)
+def test_a_throughput_limit_at_a_fixed_rate_passes_with_a_warning(loop: str, limit: str, warns: bool) -> None:
+    sides = side("a", [1000.0] * 6, loop=loop), side("b", [1000.0] * 6, loop=loop)
+    findings = verdict.replay(parse_thresholds((f"{limit}:5%",)), *sides, "measure", True)
+    assert verdict.overall(findings) == Verdict.PASSED
+    assert (FIXED_RATE in warnings_of(*sides, "measure", findings)) == warns
