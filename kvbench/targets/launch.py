@@ -13,7 +13,7 @@ from kvbench.targets.found import GIVEN, KUBE_APISERVER, FoundServer, found_at, 
 from kvbench.targets.kubernetes import LocalKubernetes, store_of
 from kvbench.targets.kubernetes_files import read_configuration
 from kvbench.targets.memory import InMemory
-from kvbench.targets.raft import LocalRaft, built_in
+from kvbench.targets.raft import EARLIER_RELEASES, LocalRaft, built_in
 from kvbench.targets.running import RunningTarget, TargetError
 from kvbench.targets.servers import find_server, versions_with_fsync_off
 from kvbench.targets.settings import settings_of
@@ -40,9 +40,10 @@ def check_startable(spec: TargetSpec, progress: Progress = silent) -> FoundServe
         return _control_plane(spec, progress)
     if spec.binary:
         server = _given(spec, progress)
+    elif spec.store_kind.built_in or spec.kind == MEMORY:
+        server = built_in("" if spec.version in EARLIER_RELEASES else spec.version)
     else:
-        is_own = spec.store_kind.built_in or spec.kind == MEMORY
-        server = built_in(spec.version) if is_own else find_server(spec.kind, spec.version)
+        server = find_server(spec.kind, spec.version)
     if spec.kind == "etcd" and not spec.fsync and not has_unsafe_no_fsync(server.version):
         raise TargetError(
             f"etcd {server.version} does not support fsync=off: --unsafe-no-fsync was added in 3.4.10",

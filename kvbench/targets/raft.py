@@ -17,6 +17,8 @@ from kvbench.targets.running import TargetError
 from kvbench.targets.spec import TargetSpec
 
 SOURCE = "kvbench itself"
+EARLIER_RELEASES = ("0.1.0", "0.2.0")
+"""In these, ``version=`` with their own number meant "the built-in store". Commands that say so keep working."""
 DATA = "data"
 """A member's folder, in the one that it runs in."""
 COMPILING = ("compiling the built-in store", "waiting for process")
@@ -48,6 +50,11 @@ class LocalRaft(EtcdApiCluster):
         super().__init__(spec, server, folder)
         self.token = uuid.uuid4().hex
         """By which its members know each other."""
+        if server.source == SOURCE and spec.version in EARLIER_RELEASES:
+            self.warnings.append(
+                f"version={spec.version} is ignored: this run uses the built-in store of kvbench {__version__}. To"
+                f" measure {spec.version}, install that release and use raft?binary=PATH/bin/kvbench"
+            )
 
     def prepare(self, plan: MemberPlan, plans: list[MemberPlan]) -> tuple[str, ...]:
         """Everything is on the command line."""

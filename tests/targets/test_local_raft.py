@@ -12,6 +12,7 @@ from kvbench import __version__
 from kvbench.admin.connect import connect
 from kvbench.targets import raft
 from kvbench.targets.found import FoundServer
+from kvbench.targets.launch import check_startable
 from kvbench.targets.running import Member, TargetError
 from kvbench.targets.spec import parse_target
 from tests.targets.starting import Start
@@ -59,3 +60,11 @@ def test_three_members_their_leader_and_a_death(start: Start) -> None:
     target.stop()
     assert all(is_gone(member.pid) for member in target.members if member.pid is not None)
     assert not any(member.data_folder.exists() for member in target.members if member.data_folder)
+
+
+def test_the_version_of_an_earlier_release_runs_this_store_with_a_warning(tmp_path: Path) -> None:
+    spec = parse_target("raft?version=0.2.0")
+    server = check_startable(spec)
+    assert server is not None and server.version == __version__
+    (warning,) = raft.LocalRaft(spec, server, tmp_path).warnings
+    assert "version=0.2.0 is ignored" in warning and "binary=" in warning
