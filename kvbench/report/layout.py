@@ -1,7 +1,7 @@
 """Puts a figure's panels, axes and names in their places, for a screen of any width."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -23,7 +23,7 @@ from kvbench.report.drawing import (
     shortened,
     text_width,
 )
-from kvbench.report.figure import CLIENT, Entry, Figure, Panel, Span, Ticks, Trace
+from kvbench.report.figure import CLIENT, Entry, Figure, Panel, Ticks, Trace
 from kvbench.report.thinning import smoothed, thinned, thinned_band
 
 WIDE, NARROW = 760.0, 336.0
@@ -37,7 +37,7 @@ LETTERS = 16.0
 DETAIL_COLUMNS = 12_000
 """Columns that all lines of a panel share, so that few lines keep what a zoom shows and many stay small."""
 DETAIL_MAX = 3.0
-SPAN_ROWS_MAX = 4
+SPAN_ROWS_MAX = 16
 COUNTED_FROM = 20
 """So many ticks in a row may lie over each other, and are counted in words."""
 DENSE = 0.5
@@ -279,24 +279,28 @@ def spread(places: Sequence[float], room: float, height: float) -> list[float]:
 
 
 def _span_names(frame: _Frame) -> tuple[list[Text], int]:
-    """(names of the spans from the rows' bottom upwards, number of rows): each in the first row with room for it."""
-    ends: list[float] = []
-    placed: list[tuple[int, float, Span, str]] = []
-    for span in sorted((span for span in frame.panel.spans if span.text), key=lambda span: span.start):
-        x = min(max(0.0, float(frame.xs(span.start))), frame.width - 40)
-        text = shortened(span.text, SMALL, frame.width - x + frame.right)
-        row = next((row for row, end in enumerate(ends) if end <= x), len(ends))
-        if row >= SPAN_ROWS_MAX:
-            continue
-        if row == len(ends):
-            ends.append(0.0)
-        ends[row] = x + text_width(text, SMALL) + 6
-        placed.append((row, x, span, text))
-    rows = len(ends)
-    return [
-        Text(frame.left + x, -4 - ROW * (rows - 1 - row), text, SMALL, span.ink, at=span.start)
-        for row, x, span, text in placed
-    ], rows
+    """The spans' labels and the number of rows that they take. Each goes into the first row with room, faults first."""
+    room = frame.width + frame.right
+    spans = sorted(
+        (span for span in frame.panel.spans if span.text), key=lambda span: (span.ink != "alarm", span.start)
+    )
+    rows: list[list[Text]] = [[] for _ in range(SPAN_ROWS_MAX)]
+    for span in spans:
+        text = shortened(span.text, SMALL, room)
+        x = max(0.0, min(float(frame.xs(span.start)), room - text_width(text, SMALL)))
+        label = Text(frame.left + x, 0, text, SMALL, span.ink, at=span.start)
+        for row in rows:
+            if all(_label_end(other) <= label.x or _label_end(label) <= other.x for other in row):
+                row.append(label)
+                break
+    rows = [row for row in rows if row]
+    if left_out := len(spans) - sum(map(len, rows)):
+        rows.append([Text(frame.left, 0, f"and {left_out:,} more without a label", SMALL)])
+    return [replace(label, y=-4 - ROW * up) for up, row in enumerate(reversed(rows)) for label in row], len(rows)
+
+
+def _label_end(label: Text) -> float:
+    return label.x + text_width(label.text, label.size) + 6
 
 
 def _tick_rows_of(frame: _Frame, y: float) -> tuple[list[Shape], float]:

@@ -13,7 +13,8 @@ from hypothesis import strategies as st
 from kvbench.report import svg
 from kvbench.report.axes import LINEAR, LOG, ODDS, TIME, Axis
 from kvbench.report.drawing import BOTH, INKS, folded, letter, text_width
-from kvbench.report.layout import spread
+from kvbench.report.figure import Figure, Panel, Span
+from kvbench.report.layout import SPAN_ROWS_MAX, drawing_of, spread
 from kvbench.report.marks import STALLS, spans_of, ticks_of
 from kvbench.report.thinning import thinned, thinned_band
 from kvbench.report.views import open_results
@@ -137,3 +138,13 @@ def test_stalls_and_counters_become_ticks(tmp_path: Path) -> None:
     assert found[STALLS, 1] == ((10.0, 11.0),) and (STALLS, 0) not in found
     # The counter grows every 7 seconds from 2 s before the start.
     assert [start for start, _ in found["snapshots", 0]] == [4.5, 11.5, 18.5]
+
+
+@pytest.mark.parametrize("width", [340, 1000])
+def test_every_fault_keeps_its_whole_label_and_labels_without_room_are_counted(width: int) -> None:
+    faults = [Span(90 + number, 99, f"leader m{number} cut off from its peers", "alarm") for number in range(8)]
+    events = [Span(89, 89, "an event that is not a fault", "text")] * SPAN_ROWS_MAX
+    panel = Panel("", Axis(TIME, 0, 100), Axis(LINEAR, 0, 1), spans=(*events, *faults))
+    drawing = drawing_of(Figure("name", "title", "", (panel,)), width)
+    assert all(fault.text in repr(drawing) for fault in faults) and "and 8 more without a label" in repr(drawing)
+    assert all(left >= 0 and right <= width + 0.5 for left, right in results.extents(drawing.items))
