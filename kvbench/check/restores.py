@@ -6,30 +6,16 @@ exactly what the backup's revision held: nothing less, and nothing that was ackn
 """
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
+from kvbench.check.branches import Restore, branch_at, split_branches
 from kvbench.check.findings import Violation
 from kvbench.check.promises import History, Judgement, judge, placed
-from kvbench.ops.history import CAS, DELETE, NEVER, OK, OLD_READ, UNKNOWN, WRITE
+from kvbench.ops.history import CAS, DELETE, OK, OLD_READ, WRITE
 
 OPERATOR = -2
 """``client`` of the deletes that a ``delete-all`` step made."""
-
-Mask = npt.NDArray[np.bool_]
-
-
-class Restore(NamedTuple):
-    """One restore. Times are on the history's clock."""
-
-    backup_ns: int
-    """When the backup was requested."""
-    revision: int
-    """The last revision in the backup."""
-    restored_ns: int
-    """A moment when the old members were gone and the restored ones had not started yet."""
 
 
 def judge_branches(history: History, kind: str, fanout: int | None, restores: Sequence[Restore]) -> Judgement:
@@ -40,7 +26,7 @@ def judge_branches(history: History, kind: str, fanout: int | None, restores: Se
     branches = split_branches(history, restores)
     violations: list[Violation] = []
     for restore in restores:
-        parent = branches[_branch_at(restore.backup_ns, restores)]
+        parent = branches[branch_at(restore.backup_ns, restores)]
         is_due = is_write & parent & (history["returned"] < restore.backup_ns)
         for row in np.flatnonzero(is_due & (history["revision"] > restore.revision))[:1]:
             what = (
@@ -57,29 +43,7 @@ def judge_branches(history: History, kind: str, fanout: int | None, restores: Se
     return Judgement(operations, len(history) - operations, last.lost_keys, [*dict.fromkeys(violations)], rolled_back)
 
 
-def split_branches(history: History, restores: Sequence[Restore]) -> list[Mask]:
-    """The rows of the original branch, then those of the branch that each restore started."""
-    is_unknown = history["seen"] == UNKNOWN
-    has_revision = (history["act"] <= OLD_READ) & (history["revision"] > 0)
-    ends = [*(restore.restored_ns for restore in restores), NEVER]
-    answered_in = np.searchsorted(ends, history["returned"])
-    branches: list[Mask] = []
-    for number, end in enumerate(ends):
-        # A write without an answer may take effect at any later time, so it belongs to every later branch too.
-        branch = np.where(is_unknown, history["invoked"] <= end, answered_in == number)
-        if number:
-            restore = restores[number - 1]
-            parent = branches[_branch_at(restore.backup_ns, restores)]
-            branch |= parent & has_revision & (history["revision"] <= restore.revision)
-        branches.append(branch)
-    return branches
-
-
 def count_deleted(history: History, restores: Sequence[Restore]) -> int:
     """How many keys ``delete-all`` steps deleted that no restore brought back."""
     deletes = history[history["client"] == OPERATOR]
     return len(np.unique(deletes["key"][split_branches(deletes, restores)[-1]]))
-
-
-def _branch_at(time_ns: int, restores: Sequence[Restore]) -> int:
-    return sum(restore.restored_ns < time_ns for restore in restores)

@@ -22,6 +22,7 @@ from kvbench.check.findings import Verdict
 from kvbench.control.history import PODS_MAX, Claims, Followed, History, Version, node_in
 from kvbench.control.reading import FAILURES, PODS, of_etcd
 from kvbench.load.grpcio.process import end_with_parent
+from kvbench.wire import stored_pod
 from kvbench.wire.proto import messages, methods
 
 READY_S = 30.0
@@ -94,7 +95,8 @@ class Follower:
             for event in events:
                 pair = event.kv
                 is_deleted = event.type == messages.Event.DELETE
-                node = None if is_deleted else node_in(pair.value)
+                read_node = stored_pod.node_of if pair.value.startswith(stored_pod.MAGIC) else node_in
+                node = None if is_deleted else read_node(pair.value)
                 self.history.take(Version(pair.key.decode(errors="replace"), pair.mod_revision, node, is_deleted))
             self.revision = events[-1].kv.mod_revision
             self.event_ns = time.monotonic_ns()

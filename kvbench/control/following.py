@@ -12,6 +12,7 @@ from typing import Any
 from kvbench.admin.credentials import NOBODY, Credentials
 from kvbench.check.findings import Verdict
 from kvbench.config.pods import PodsWorkload
+from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.control.history import PODS_MAX, PROBLEMS_MAX, Claims, Followed, Note, Problem, node_in
 from kvbench.control.reading import FAILURES, PODS, has_phase, objects
 from kvbench.load.grpcio.engine import worker_environment
@@ -34,8 +35,10 @@ NO_HISTORY = (
 
 def why_not(spec: TargetSpec, workload: PodsWorkload) -> str:
     """What keeps the pods of a workload from being followed, with the remedy; "" when nothing does."""
-    if spec.kind in (MEMORY, KUBERNETES):
+    if spec.kind == MEMORY:
         return "check = true follows pods that kvbench places through a store: leave it out here"
+    if spec.kind == KUBERNETES and isinstance(workload, BenchmarkWorkload):
+        return "check = true cannot follow the steps of a scheduler_perf benchmark on Kubernetes: leave it out"
     if len(workload.spec_of) > PODS_MAX:
         pods = len(workload.spec_of)
         return f"check = true follows {PODS_MAX:,} pods at most, not {pods:,}: place fewer, or leave it out"

@@ -100,6 +100,9 @@ class Followed:
     cpu_s: float = 0.0
     memory_bytes: int = 0
     proofs: tuple[str, ...] = ()
+    rolled_back_writes: int = 0
+    deleted_pods: int = 0
+    """What ``restore`` and ``delete-all`` discarded on purpose; counted beneath the real Kubernetes only."""
 
 
 def node_in(value: bytes) -> str | None:

@@ -7,6 +7,7 @@ import numpy as np
 
 from kvbench.control.history import Followed
 from kvbench.load.interface import LoadEngine
+from kvbench.maintenance.journal import Journal
 from kvbench.stats.outages import SEEN, Seen
 
 
@@ -21,6 +22,10 @@ class PodsEngine(LoadEngine, Protocol):
 
     def figures(self) -> dict[str, Any] | None:
         """The summary's "scheduling" for the measured phase that has just ended; None after other phases."""
+
+    def check_history(self, journal: Journal) -> Followed | None:
+        """``followed``, once the load and all maintenance steps are over."""
+        return self.followed
 
     def pods_now(self) -> dict[str, Any]:
         """The current state of the queue and the nodes (schema.POD_COLUMNS); empty if it is not sampled."""

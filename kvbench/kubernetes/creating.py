@@ -71,6 +71,7 @@ class Creators:
         self.next = 0
         """How many were begun with."""
         self.created = 0
+        self.on_created: Callable[[str, int, int], None] = lambda key, begun_ns, acknowledged_ns: None
         self.refused = ""
         """What the API server says of an object that it will never take; nothing more is created then."""
         self._threads = [threading.Thread(target=self._work, name=f"creator-{n}", daemon=True) for n in range(threads)]
@@ -143,6 +144,7 @@ class Creators:
                 self._tally.done(self._operation, due_ns, begun_ns, now)
                 with self._lock:
                     self.created += 1
+                self.on_created(job.key, begun_ns, now)
                 if job.after is not None:
                     if status == HTTPStatus.CONFLICT:
                         _, body = caller.call("GET", f"{job.path}/{job.key.partition('/')[2]}")

@@ -63,6 +63,9 @@ class DisruptedEngine(KubernetesEngine):
                         pods.note_unfit(pending_pods(caller))
                 time.sleep(POLL_S)
 
+    def _evicted(self) -> set[str]:
+        return super()._evicted() | self._controller.evicted
+
     def _conclude(self, pods: Pods) -> dict[str, Any]:
         figures = super()._conclude(pods) | {"listing": check_listing(self.target, lambda: self._stops > 0)}
         if self.workload.events:

@@ -13,6 +13,7 @@ from typing import Any
 
 from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_run import NODES
+from kvbench.control.history import Followed
 from kvbench.control.interface import PodsEngine
 from kvbench.control.manifests import compact
 from kvbench.kubernetes import limits, metrics
@@ -22,6 +23,7 @@ from kvbench.kubernetes.figures import check, store_requests
 from kvbench.kubernetes.manifests import node_object
 from kvbench.kubernetes.node_use import NodeUse
 from kvbench.kubernetes.pods import Pods
+from kvbench.kubernetes.store_check import StoreCheck
 from kvbench.kubernetes.tally import Tally
 from kvbench.kubernetes.throughput import collection_end, scheduling_throughput
 from kvbench.kubernetes.watching import BoundPods, pending_pods
@@ -29,6 +31,7 @@ from kvbench.load.duration import durations
 from kvbench.load.interface import EngineError, Progress
 from kvbench.load.load_records import END_REASONS
 from kvbench.load.plan import Phase, Plan
+from kvbench.maintenance.journal import Journal
 from kvbench.ops.results import PhaseResult, ThreadUse
 from kvbench.sched.objects import Node
 from kvbench.sched.use import extent, quartiles
@@ -75,12 +78,17 @@ class KubernetesEngine(PodsEngine):
         self._use = ThreadUse(0, 0, 0)
         """Of all threads together: Python lets one run at a time."""
         self._figures: dict[str, Any] | None = None
+        self._check: StoreCheck | None = None
 
     def _was_bound(self, key: str, node: str, now_ns: int) -> None:
+        if self._check is not None and (due_ns := self._pods.waiting.get(key)) is not None:
+            self._check.acknowledged(key, due_ns, now_ns, node)
         self._node_use.bound(key, node)
         self._pods.was_bound(key, node, now_ns)
 
     def _was_deleted(self, key: str, _now_ns: int) -> None:
+        if self._check is not None:
+            self._check.deleted.add(key)
         self._node_use.deleted(key)
         self._pods.was_deleted(key)
 
@@ -100,6 +108,9 @@ class KubernetesEngine(PodsEngine):
             raise EngineError(f"the API server does not answer: {error}") from None
         finally:
             caller.close()
+        if self.plan.check:
+            self._check = StoreCheck(self.target)
+            self._check.wait()
         self._watch.start()
         if not self._watch.ready.wait(max(self.plan.timeout_s, 30.0)):
             raise EngineError(f"the API server lets nobody watch its pods: {self._watch.failure}")
@@ -159,6 +170,8 @@ class KubernetesEngine(PodsEngine):
             on_lost=pods.was_lost,
             transient=self.transient_statuses,
         )  # fmt: skip
+        if self._check is not None:
+            creators.on_created = self._check.acknowledged
         creators.start()
         self._await_nodes(creators, pods)
         self._refused()
@@ -341,6 +354,18 @@ class KubernetesEngine(PodsEngine):
         """What the measured phase that is over says about scheduling; None of the others."""
         return self._figures
 
+    def check_history(self, journal: Journal) -> Followed | None:
+        """Compare the store with what the API server acknowledged."""
+        return None if self._check is None else self._check.judge(self._evicted(), journal)
+
+    def _evicted(self) -> set[str]:
+        """The pods that may be gone: those that were reported as deleted and that another pod could preempt."""
+        if self._check is None or not self.workload.options.preemption:
+            return set()
+        specs, deleted = self.workload.specs, self._check.deleted
+        highest = max(spec.priority for spec in specs)
+        return {key for key, spec in self._batch.spec_of.items() if key in deleted and specs[spec].priority < highest}
+
     def connections_per_address(self) -> dict[str, int]:
         """All go to the API server."""
         return dict.fromkeys(self.target.addresses_for_load(), self.workload.store.connections)
@@ -353,3 +378,5 @@ class KubernetesEngine(PodsEngine):
         if self._thread is not None:
             self._thread.join()
         self._watch.close()
+        if self._check is not None:
+            self._check.close()

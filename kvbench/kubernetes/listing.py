@@ -5,23 +5,18 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from http.client import HTTPException
 
-from google.protobuf.empty_pb2 import Empty
-from google.protobuf.unknown_fields import UnknownFieldSet
-
 from kvbench.control.listing import compare_listing
 from kvbench.control.reading import FAILURES, PODS, of_etcd
 from kvbench.kubernetes.watching import key_of, listed
 from kvbench.targets.kubernetes import LocalKubernetes
 from kvbench.targets.kubernetes_api import ApiError, Caller
+from kvbench.wire.stored_pod import node_of
 
 SETTLE_S = 20.0
 """How long the API server gets to catch up before a difference counts."""
 POLL_S = 2.0
 CACHED_PODS = "/api/v1/pods?resourceVersion=0"
 """Answered from the watch cache, which is what schedulers and controllers see."""
-_MAGIC = b"k8s\0"
-_NODE_NAME_FIELDS = (2, 2, 10)
-"""runtime.Unknown.raw, Pod.spec, PodSpec.nodeName."""
 
 
 def check_listing(target: LocalKubernetes, is_cancelled: Callable[[], bool]) -> dict[str, int] | None:
@@ -30,7 +25,7 @@ def check_listing(target: LocalKubernetes, is_cancelled: Callable[[], bool]) -> 
     while not is_cancelled():
         with suppress(OSError, HTTPException, ApiError, *FAILURES), closing(Caller(target.access)) as caller:
             cached = {key_of(pod): pod["spec"].get("nodeName", "") for pod, _ in listed(caller, CACHED_PODS)}
-            stored = _stored_pods(target)
+            stored = stored_pods(target)
             counts = compare_listing(cached, stored)
             if cached == stored:
                 break
@@ -40,15 +35,7 @@ def check_listing(target: LocalKubernetes, is_cancelled: Callable[[], bool]) -> 
     return None if is_cancelled() else counts
 
 
-def node_of(stored_pod: bytes) -> str:
-    """The node of a pod in Kubernetes' protobuf storage format; "" if it has none."""
-    data = stored_pod.removeprefix(_MAGIC)
-    for number in _NODE_NAME_FIELDS:
-        fields = UnknownFieldSet(Empty.FromString(data))
-        data = next((fields[at].data for at in range(len(fields)) if fields[at].field_number == number), b"")
-    return data.decode()
-
-
-def _stored_pods(target: LocalKubernetes) -> dict[str, str]:
+def stored_pods(target: LocalKubernetes) -> dict[str, str]:
+    """The node of each pod in the store, by NAMESPACE/NAME. Raises one of FAILURES."""
     address = target.store.leader_address() or target.store.members[0].address
     return {key.removeprefix(PODS): node_of(value) for key, value, *_ in of_etcd([address], PODS)}

@@ -45,6 +45,8 @@ class NodeController:
         """By node name: its state, and the event that caused it."""
         self._evictions: deque[tuple[str, int]] = deque()
         """Pods that have to leave, with the event."""
+        self.evicted: set[str] = set()
+        """Pods whose deletion has been requested."""
         self._replacements: dict[str, int] = {}
         self._requests: deque[tuple[str, str, bytes | None]] = deque()
         self._serials = itertools.count(1)
@@ -119,6 +121,7 @@ class NodeController:
         if key not in self._pods.bound:
             return
         self._pods.forget(key)
+        self.evicted.add(key)
         job = self._batch.job_named(f"replacement-{next(self._serials)}", self._batch.spec_of[key])
         self._incidents[event].evicted += 1
         self._replacements[job.key] = event

@@ -4,6 +4,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from kvbench.check.branches import Restore
+
 
 class Backup(NamedTuple):
     """A saved copy of the store. Times are CLOCK_MONOTONIC."""
@@ -12,6 +14,7 @@ class Backup(NamedTuple):
     revision: int
     """The last revision or zxid that it contains."""
     requested_ns: int
+    saved_ns: int
 
 
 class Deletion(NamedTuple):
@@ -29,8 +32,11 @@ class Journal:
 
     backup: Backup | None = None
     """The latest one."""
-    restores: list[tuple[Backup, int]] = field(default_factory=list)
-    """Each restored backup, with a moment between the end of the old members and the start of the new ones."""
+    restores: list[Restore] = field(default_factory=list)
     past_versions: list[str] = field(default_factory=list)
     """What the cluster ran before its current version."""
     deletions: list[Deletion] = field(default_factory=list)
+
+    def note_restore(self, backup: Backup, down_ns: int) -> None:
+        """``down_ns`` lies between the end of the old members and the start of the new ones."""
+        self.restores.append(Restore(backup.requested_ns, backup.revision, down_ns, backup.saved_ns))

@@ -60,7 +60,7 @@ class Operator(ABC):
         shutil.rmtree(folder)
         folder.mkdir()
         path, requested_ns = folder / "snapshot", time.monotonic_ns()
-        journal.backup = Backup(path, self.save(path), requested_ns)
+        journal.backup = Backup(path, self.save(path), requested_ns, saved_ns=time.monotonic_ns())
         return journal.backup
 
     def restore(self, path: Path, bumps: int = 0) -> int:

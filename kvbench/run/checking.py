@@ -8,12 +8,13 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
+from kvbench.check.branches import Restore, split_branches
 from kvbench.check.events import check_events, check_notifications
 from kvbench.check.findings import Verdict, Violation
 from kvbench.check.leases import GRACE_NS, check_leases
-from kvbench.check.promises import LAST_LOOK, Judgement
+from kvbench.check.promises import Judgement
 from kvbench.check.proof import smallest, text_of
-from kvbench.check.restores import Restore, count_deleted, judge_branches, split_branches
+from kvbench.check.restores import count_deleted, judge_branches
 from kvbench.load.engine import FastEngine
 from kvbench.load.history import LEASES, cost_ns
 from kvbench.load.interface import EngineError, LoadEngine
@@ -23,7 +24,7 @@ from kvbench.maintenance.journal import Journal
 from kvbench.measure import machine
 from kvbench.ops.history import CAS, DELETE, EVENT, FAILED, WRITE
 from kvbench.ops.kinds import Kind
-from kvbench.run.deletions import deletion_rows
+from kvbench.run.deletions import deletion_rows, session_deletion_rows
 from kvbench.run.last_look import LastLook, run_phase
 from kvbench.run.request import Display, ExitCode, RunFailure
 from kvbench.run.stop_rules import StopRule
@@ -99,13 +100,12 @@ class RunCheck:
     def carry_out(self, folder: Path, journal: Journal) -> Checked:
         """Read everything back, and check it all. Writes PROOF to ``folder`` unless all is well."""
         history = self.engine.history
-        restores = [Restore(backup.requested_ns, backup.revision, at_ns) for backup, at_ns in journal.restores]
+        restores = journal.restores
         if self.plan.watchers:
             self.settle(restores)
         rows, leases = self.without_leases(history.rows())
-        if len(leases) and (restores or journal.deletions):
-            self.not_checked.append("leases, which delete-all and restore end or bring back")
-            leases = leases[:0]
+        if len(leases) and self.spec.store_kind.leases_are_sessions:
+            leases = np.concatenate([leases, *map(session_deletion_rows, journal.deletions)])
         keys = np.unique(rows["key"][np.isin(rows["act"], (WRITE, CAS, DELETE)) & (rows["seen"] != FAILED)])
         looks: list[History] = []
         if len(keys):
@@ -126,7 +126,7 @@ class RunCheck:
                 judgement = judge_branches(rows, self.spec.kind, listed, restores)
         is_equal = self.last.at_members(looks)
         proofs = [(each, rows) for each in judgement.violations]
-        proofs += [(each, leases) for each in check_leases(leases, int(1e9 * self.ttl_s()), LAST_LOOK)]
+        proofs += [(each, leases) for each in check_leases(leases, int(1e9 * self.ttl_s()), restores)]
         spent = time.monotonic() - start
         # Members that differ explain most of what else is wrong.
         violations = [self.last.differing] if self.last.differing else []
@@ -249,19 +249,21 @@ def sentence_of(found: Checked) -> str:
     if found.verdict == "ok":
         cost = f"{found.history_bytes / 1e6:,.1f} MB, and {found.history_cpu_ns_per_operation:,.0f} ns of CPU time each"
         left_out = f"; not checked: {', '.join(found.not_checked)}" if found.not_checked else ""
-        intended = {
-            "writes that the restore rolled back": found.rolled_back_writes, "keys of delete-all": found.deleted_keys,
-        }  # fmt: skip
-        losses = " and ".join(f"the {count:,} {what}" for what, count in intended.items() if count)
-        return (
-            f"nothing lost{losses and f' except {losses}'}: {checked} (recording their history took {cost}){left_out}"
-        )
+        verdict = nothing_lost(found.rolled_back_writes, found.deleted_keys)
+        return f"{verdict}: {checked} (recording their history took {cost}){left_out}"
     if found.verdict == "unknown":
         return f"unknown: {found.undecided[0]}"
     if found.lost_keys:
         several = "s do" if found.lost_keys > 1 else " does"
         return f"LOST: {found.lost_keys:,} key{several} not hold what was written last; {checked}"
     return f"WRONG: {found.violations[0]}; {checked}"
+
+
+def nothing_lost(rolled_back_writes: int, deleted_keys: int) -> str:
+    """The verdict of a check that passed, with what maintenance discarded on purpose."""
+    intended = {"writes that the restore rolled back": rolled_back_writes, "keys of delete-all": deleted_keys}
+    losses = " and ".join(f"the {count:,} {what}" for what, count in intended.items() if count)
+    return f"nothing lost except {losses}" if losses else "nothing lost"
 
 
 def failure_of(found: Checked, label: str, folder: Path) -> RunFailure | None:

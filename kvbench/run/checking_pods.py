@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from kvbench.control.history import Followed
-from kvbench.run.checking import PROOF, PROOFS_MAX, Checked
+from kvbench.run.checking import PROOF, PROOFS_MAX, Checked, nothing_lost
 
 NOT_FOLLOWED = Followed("unknown", undecided=("the pods were not followed to the end of their phase",))
 
@@ -30,6 +30,8 @@ def checked_pods(followed: Followed | None, folder: Path) -> Checked:
         violations=found.violations,
         undecided=found.undecided,
         not_checked=found.not_checked,
+        rolled_back_writes=found.rolled_back_writes,
+        deleted_keys=found.deleted_pods,
     )
 
 
@@ -37,10 +39,12 @@ def sentence_of(found: Followed) -> str:
     """What came of it, in a sentence."""
     if found.verdict == "unknown":
         return f"unknown: {found.undecided[0]}"
-    followed = f"{found.pods:,} pods followed through {found.versions:,} versions"
+    how = f"followed through {found.versions:,} versions" if found.versions else "read back"
+    followed = f"{found.pods:,} pods {how}"
     if found.verdict == "violated":
         return f"WRONG: {found.violations[0]}; {followed}"
     cost = f" (that took {found.cpu_s:.1f} s of CPU time"
     cost += f" and {found.memory_bytes / 1e6:,.0f} MB of memory)" if found.memory_bytes else ")"
     left_out = f"; not checked: {', '.join(found.not_checked)}" if found.not_checked else ""
-    return f"nothing lost: {followed}, each bound once{cost}{left_out}"
+    details = f", each bound once{cost}" if found.versions else ""
+    return f"{nothing_lost(found.rolled_back_writes, found.deleted_pods)}: {followed}{details}{left_out}"

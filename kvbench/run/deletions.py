@@ -5,11 +5,13 @@ from collections.abc import Sequence
 import numpy as np
 import numpy.typing as npt
 
+from kvbench.admin.zookeeper import LEASE
 from kvbench.check.restores import OPERATOR
+from kvbench.load.history import LEASES
 from kvbench.load.keys import new_keyspace, write_key
 from kvbench.load.plan import Plan
 from kvbench.maintenance.journal import Deletion
-from kvbench.ops.history import DELETE, HISTORY
+from kvbench.ops.history import DELETE, HISTORY, UNKNOWN
 
 SESSION = np.iinfo(np.int64).min
 """No connection of the load or of the read-back has this number."""
@@ -33,3 +35,13 @@ def deletion_rows(deletions: Sequence[Deletion], plan: Plan, keys: npt.NDArray[n
         rows["revision"] = deletion.revision
         parts.append(rows)
     return parts
+
+
+def session_deletion_rows(deletion: Deletion) -> npt.NDArray[np.void]:
+    """On ZooKeeper, deleting a lease's znode leaves its session alive, so the lease may be found or not."""
+    sessions = [int(found[1], 16) for key in deletion.keys if (found := LEASE.search(key.decode()))]
+    rows = np.zeros(len(sessions), HISTORY)
+    rows["key"] = [-LEASES - session % LEASES for session in sessions]
+    rows["act"], rows["seen"], rows["client"] = DELETE, UNKNOWN, OPERATOR
+    rows["invoked"], rows["returned"] = deletion.invoked_ns, deletion.returned_ns
+    return rows

@@ -3,14 +3,15 @@
 import numpy as np
 import pytest
 
+from kvbench.check.branches import Restore
 from kvbench.check.promises import LAST_LOOK, Judgement
-from kvbench.check.restores import OPERATOR, Restore, count_deleted, judge_branches
+from kvbench.check.restores import OPERATOR, count_deleted, judge_branches
 from kvbench.ops.history import ABSENT, DELETE, EVENT, HISTORY, READ, UNKNOWN, WATCH, WRITE
 from tests.check.test_promises import Row, row
 
 WRITES = (row(2, WRITE, 11, 2), row(4, WRITE, 12, 3), row(20, WRITE, 13, 4))
 DELETE_ALL = row(30, DELETE, ABSENT, 5, client=OPERATOR)
-RESTORE = Restore(backup_ns=10, revision=3, restored_ns=50)
+RESTORE = Restore(backup_ns=10, revision=3, restored_ns=50, saved_ns=11)
 
 
 def look(value: int, written: int, revision: int = 1003) -> Row:

@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from kvbench.kubernetes.listing import node_of
 from kvbench.kubernetes.tally import Tally
+from kvbench.wire.stored_pod import node_of
 from tests.kubernetes.test_placing import run
+from tests.maintenance.test_procedures import require
 
 MS = 1_000_000
 
@@ -35,9 +36,10 @@ def test_the_timeline_has_placed_pods_and_failed_creations() -> None:
 
 
 def measured(folder: Path, workload: str) -> Any:
-    done = run(folder, workload, "--target", "kubernetes", "--set", "store.pods_s=5")
+    done = run(folder, workload, "--target", "kubernetes", "--set", "store.pods_s=5", "--set", "check=true")
     assert done.returncode == 0, done.stderr
     result = json.loads(done.stdout)["runs"][0]
+    assert result["check"]["verdict"] == "ok" and result["check"]["keys"] > 0
     listing = result["scheduling"]["listing"]
     assert listing["stored"] > 0 and listing["unlisted"] == listing["phantom"] == listing["stale"] == 0
     return result
@@ -57,3 +59,10 @@ def test_new_nodes_get_pods_and_those_of_drained_nodes_are_replaced(kubernetes: 
     joined, drained = scheduling["events"]
     assert joined["first_pod_s"] is not None and drained["replaced"] == drained["pods"] > 0
     assert scheduling["listing"]["stored"] == scheduling["created"]
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_the_check_counts_what_a_restore_rolled_back(kubernetes: str, tmp_path: Path) -> None:
+    require("etcdutl", "3.7")
+    assert measured(tmp_path, "k8s-restore")["check"]["rolled_back_writes"] > 0

@@ -168,3 +168,21 @@ def test_unusable_snapshots_are_refused(tmp_path: Path, name: str, target: str, 
     (tmp_path / "text.db").write_text("some text")
     with pytest.raises(ConfigError, match=message):
         check_snapshot(RunRequest(load_workload("paced"), parse_targets([target]), tmp_path, data=tmp_path / name))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("target", ["etcd", "zookeeper", "raft"])
+def test_leases_are_checked_across_a_restore(kvbench: Start, tmp_path: Path, target: str) -> None:
+    if target == "etcd":
+        require("etcdutl", "3.7")
+    steps = ("backup", "delete-all", "restore")
+    content = {
+        "check": True,
+        "load": {"mode": "closed", "clients": 20, "connections": 20, "max_rate_ops_s": 100},
+        "operations": {"lease_grant": {"weight": 1, "ttl_s": 40}, "lease_keep_alive": 8, "lease_revoke": 1},
+        "phases": [{"name": name, "duration_s": 3} for name in (*steps, "after")],
+        "faults": [{"phase": step, "at_s": 1, "what": step} for step in steps],
+    }
+    (tmp_path / "leases.toml").write_text(tomli_w.dumps(content))
+    check, _ = passed(kvbench("run", str(tmp_path / "leases.toml"), "--target", target, "--json"))
+    assert check["operations"] > 0 and check["not_checked"] == []

@@ -79,7 +79,7 @@ class Restore(Maintenance):
             raise TargetError("no backup was taken", "schedule the backup earlier")
         # The same backup may be restored again, and has to end up beyond its previous restore.
         bumps = len(journal.restores) + 1 if self.bump else 0
-        journal.restores.append((backup, operator.restore(backup.path, bumps)))
+        journal.note_restore(backup, operator.restore(backup.path, bumps))
         operator.wait_until_healthy()
         injection.details["revision"] = backup.revision
         return f"restored revision {backup.revision:,}"
