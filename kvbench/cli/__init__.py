@@ -3,6 +3,7 @@
 ``main`` turns whatever went wrong into one message and an exit code; no traceback reaches a user.
 """
 
+import os
 import signal
 import sys
 from collections.abc import Sequence
@@ -30,6 +31,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     from kvbench.cli.plain_text import accept_any_text
     from kvbench.streams import output_error, protect_streams
 
+    if arguments is None:
+        # Importing numpy starts a thread per core that spins for a while. kvbench does no linear algebra to use them.
+        os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     protect_streams()
     accept_any_text()
     if arguments is None and signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:

@@ -80,6 +80,9 @@ __all__ = ["EtcdClient", "last_error", "new_client"]
 
 
 CONNECTION_LOST = int(ErrorCode.CONNECTION_LOST)
+PING_BYTES = FRAME_HEADER_BYTES + 8
+"""No other control frames add up to this size. Go's gRPC server answers nearly every write with a PING, to estimate
+the bandwidth; its acknowledgement leaves with the next request or ``tick``, which saves up to half of all sends."""
 
 
 @kernel
@@ -266,7 +269,8 @@ def receive(client: EtcdClient, net: Net, connection: int, now: int, outcomes: T
     record["rx_start"] = event["rx_at"] - rx_base
     if event["tx_at"] != tx_start:
         record["tx_end"] = event["tx_at"] - tx_base
-        table.mark_dirty(net, connection)
+        if record["tx_end"] != PING_BYTES or tx_start != tx_base or h2["draining"] != 0:
+            table.mark_dirty(net, connection)
     if kind >= 0:
         _pump(client, net, connection)
         if _is_drained(link):
@@ -395,6 +399,8 @@ def tick(client: EtcdClient, net: Net, connection: int, now: int) -> int:
     link = client.links[connection]
     if record["ready"] == 0:
         return 0
+    if record["tx_end"] == PING_BYTES:
+        table.mark_dirty(net, connection)
     _pump(client, net, connection)
     if link["ping_ns"] != 0:
         if record["last_received_ns"] > link["ping_ns"]:

@@ -119,6 +119,10 @@ class PhaseState(CommonPhase):
     second_tries: Int64
     standing: Int64  # watches that stand
     cap_reached: Int64
+    pause_ns: Int64  # load.coalescing: the least interval between two turns of the loop
+    fastest_ns: Int64  # the shortest service time since the last tick
+    completed_at_tick: Int64
+    coalesces: Int32  # 1: the loop may pause
     closed_loop: Int32
     protocol: Int32
     load_connections: Int32  # connections before the watchers' own

@@ -134,6 +134,8 @@ class Plan:
     timeout_s: float = 10.0
     in_flight_max: int = 0
     """Open loop: most requests in flight; 0: the engine's table size, 65,536, said in the result when reached."""
+    coalesce: bool = True
+    """Whether a fast open loop may send requests in batches (load.coalescing)."""
     watchers: int = 0
     """Watches set before the first phase, dealt to connections of their own in turn."""
     watched_keys: int = 1

@@ -299,6 +299,15 @@ def test_any_sign_of_life_answers_a_ping(life: bytes) -> None:
     assert [f[0] for f in script.frames()] == [PING]
 
 
+def test_a_ping_is_acknowledged_by_the_next_tick_at_the_latest() -> None:
+    script = Script()
+    script.row["dirty"] = script.net.dirty[0] = 0
+    script.give(frame(PING, 0, 0, b"8 bytes!"))
+    assert not script.row["dirty"]
+    tick(script, NOW)
+    assert script.row["dirty"] and script.frames() == [(PING, 1, 0, b"8 bytes!")]
+
+
 def test_nothing_is_pinged_before_the_greeting() -> None:
     script = Script(greet=False)
     script.row["state"] = OPEN
