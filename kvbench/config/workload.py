@@ -93,6 +93,8 @@ def effective(workload: Workload) -> dict[str, Any]:
         plan["rules"] = rules
     if replay := plan.pop("replay"):
         plan["replay"] = {"sha256": replay["sha256"], "speed": replay["speed"]}
+    if workload.plan.coalesce:
+        plan.pop("coalesce")
     if not workload.plan.max_rate_ops_s:
         plan.pop("max_rate_ops_s")
     if workload.faults:
@@ -192,6 +194,7 @@ def _plan(top: Table, folder: Path) -> Plan:
         connections=connections,
         think_time_s=load.number("think_time_ms") / 1e3,
         timeout_s=load.number("timeout_s"),
+        coalesce=load.flag("coalesce"),
         in_flight_max=_in_flight_max(load, phases, threads),
         watchers=watchers,
         watched_keys=_of_keys(watch, "keys", watch.integer("keys"), keys) if watchers else 1,
