@@ -21,7 +21,7 @@ def send_due(plane: Plane, pulse: Pulse, kind: int, now: int) -> int:
 
     Latency counts from the due time. Like a kubelet, a node skips its turn while its previous write is unanswered.
     """
-    phase, count = plane.phase[0], len(plane.kubelets)
+    phase, count = plane.phase[0], len(plane.kubelets) - int(plane.phase[0]["spare_nodes"])
     if pulse["every_ns"] == 0:
         return NEVER_NS
     while True:
@@ -42,7 +42,7 @@ def send_due(plane: Plane, pulse: Pulse, kind: int, now: int) -> int:
 @kernel
 def abandon(plane: Plane, pulse: Pulse, kind: int, until_ns: int, now: int) -> None:
     """Count the heartbeats that were due by ``until_ns`` but never issued as failed."""
-    count = len(plane.kubelets)
+    count = len(plane.kubelets) - int(plane.phase[0]["spare_nodes"])
     while pulse["every_ns"] > 0:
         due = due_ns(int(plane.phase[0]["start_ns"]), int(pulse["next"]), int(pulse["every_ns"]), count)
         if due > until_ns:

@@ -111,7 +111,7 @@ POD = "pod"
 
 
 class Request(TypedDict):
-    """One failed request."""
+    """A write that is queued or in flight."""
 
     scheduled_ns: Int64
     sent_ns: Int64
@@ -140,7 +140,7 @@ class Level(TypedDict):
 
 
 class Spec(TypedDict):
-    """One failed request."""
+    """One kind of pod."""
 
     text_at: Int64  # what all pods of this kind have in their objects, in ``texts``
     text_bytes: Int64
@@ -286,6 +286,7 @@ class PhaseState(CommonPhase):
     reports: Int64  # by the kubelet, about each pod
     events: Int64  # about each pod
     lifetime_ns: Int64  # 0: pods stay
+    spare_nodes: Int64  # in a growing cluster, the last nodes, which do not exist yet
     leases: Pulse
     statuses: Pulse
     prefills: Int64  # 1: pods are written once, already running on their nodes
