@@ -4,6 +4,7 @@ from pathlib import Path
 
 import click
 
+from kvbench.cli.capacity_options import capacity
 from kvbench.cli.overview import SectionedGroup, show_version
 from kvbench.cli.paths import UserPath
 from kvbench.cli.record_options import record
@@ -28,6 +29,7 @@ def kvbench() -> None:
     """Benchmark etcd, ZooKeeper, a built-in Raft store and pod schedulers."""
 
 
+kvbench.add_command(capacity)
 kvbench.add_command(record)
 
 
@@ -206,7 +208,7 @@ def compare(folders: tuple[Path, ...], as_json: bool) -> None:
 
     Runs from a single command are interleaved, so their ratios get confidence intervals (with 5 pairs or more); runs
     from separate commands do not. Results from different workloads or dissimilar machines are refused. Files from
-    pytest-benchmark (--benchmark-json) can be compared too.
+    pytest-benchmark (--benchmark-json) and results of `kvbench capacity` can be compared too.
     """
     from kvbench.cli.comparing import compare_command
 
@@ -221,8 +223,8 @@ def compare(folders: tuple[Path, ...], as_json: bool) -> None:
 @click.option("--candidate", metavar="T", help="The side under test, of the same kind as --baseline.")
 @click.option("--fail", multiple=True, metavar="FIGURE:LIMIT",
               help="A figure and its allowed regression, such as throughput:5%, p99:10%, server-cpu:3%, errors:0.1% or"
-                   " get.p50:10% (one operation). With --whole-runs also memory:5% or stall:500ms. May be"
-                   " repeated.")  # fmt: skip
+                   " get.p50:10% (one operation). With --whole-runs also memory:5% or stall:500ms; for results of"
+                   " `kvbench capacity`, nodes:30%. May be repeated.")  # fmt: skip
 @click.option(
     "--max-pairs",
     type=int,

@@ -10,7 +10,9 @@ from rich.table import Table
 from rich.text import Text
 
 from kvbench.artifact.errors import ArtifactError
+from kvbench.capacity.result import is_result, load_all
 from kvbench.cli import consoles
+from kvbench.cli.capacity_output import print_result
 from kvbench.compare import benchmarks, numbers, ratio_text
 from kvbench.compare.comparison import Comparison, Side, printable
 from kvbench.compare.fault_costs import FAULTS
@@ -21,6 +23,9 @@ from kvbench.compare.warnings import warning_lines
 
 def compare_command(folders: tuple[Path, ...], as_json: bool) -> None:
     """Print how the targets of some result folders compare, or files of pytest-benchmark. Raises ArtifactError."""
+    if any(map(is_result, folders)):
+        print_result(load_all(folders), as_json)
+        return
     files = [folder for folder in folders if folder.is_file()]
     if files:
         if len(files) < len(folders):

@@ -15,6 +15,7 @@ import click
 from kvbench.artifact import schema
 from kvbench.artifact.errors import ArtifactError, cannot_write
 from kvbench.artifact.files import write_json
+from kvbench.capacity.gating import is_capacity_gate, judge_capacity
 from kvbench.cli import consoles
 from kvbench.cli.gate_options import GateOptions, parse_duration, settled
 from kvbench.cli.running import confirm, default_folder
@@ -90,6 +91,10 @@ def judge(
     ``command``: for the manifests. ``new_folder``: takes a name and says where runs go if ``--out`` does not.
     """
     sides = os.path.expanduser(str(options.baseline)), os.path.expanduser(str(options.candidate))
+    if is_capacity_gate(sides, options.fail):
+        result = judge_capacity(sides, options.fail, options.place("fail"))
+        _check_stored(options, [True, True])
+        return result
     files = [is_benchmarks(side) and not is_target(side) for side in sides]
     if any(files):
         _check_stored(options, files)

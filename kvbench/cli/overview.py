@@ -9,7 +9,7 @@ from kvbench import __version__
 MANUAL = Path(__file__).resolve().parent.parent / "_docs"
 """In a checkout a link to the folder beside the package, in a wheel the files themselves."""
 SECTIONS = {
-    "Measure": ("run", "study", "schedule", "check", "mark"),
+    "Measure": ("run", "capacity", "study", "schedule", "check", "mark"),
     "Compare": ("gate", "compare", "report", "export"),
     "Prepare and clean up": ("list", "record", "servers", "doctor", "calibrate", "clean"),
     "The built-in store": ("serve", "snapshot"),
