@@ -77,7 +77,7 @@ def _key_tables(tables: Mapping[str, tuple[str, KeyTable]]) -> str:
     lines = []
     for title, (meaning, keys) in tables.items():
         if title:
-            lines += ["", f"### `{title}`", meaning, ""]
+            lines += ["", f"## `{title}`", meaning, ""]
         lines += ["| key | type | unit | default | min, max | meaning |", "|---|---|---|---|---|---|"]
         lines += [_line(name, key) for name, key in keys.items()]
     return "\n".join(lines)

@@ -1,4 +1,4 @@
-"""What ``--target`` means: the text of a target, parsed. The options are described in docs/targets.md."""
+"""Parses the text of ``--target``. The options are described in docs/reference/target-options.md."""
 
 import difflib
 import os
@@ -114,7 +114,7 @@ _ETCDS = (*_ETCD_COMPATIBLE, KUBERNETES)
 """Where an option means the same: Kubernetes passes those of its store on."""
 
 _LOCAL, _EXISTING, _BOTH = "local", "existing", "both"
-_OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
+OPTIONS: dict[str, tuple[str, tuple[str, ...]]] = {
     "version": (_LOCAL, SERVERS),
     "members": (_LOCAL, SERVERS),
     "snapshots": (_LOCAL, SERVERS),
@@ -246,11 +246,11 @@ def _nearest(word: str, known: tuple[str, ...], all_are: str) -> str:
 def _check_applies(spec: TargetSpec, name: str) -> None:
     if name == "kerberos":
         raise TargetSpecError("kvbench does not support Kerberos", "log in with user= and, for DIGEST-MD5, sasl=on")
-    if name not in _OPTIONS:
+    if name not in OPTIONS:
         where = _LOCAL if spec.is_local else _EXISTING
-        known = tuple(n for n, (scope, kinds) in _OPTIONS.items() if scope in (where, _BOTH) and spec.kind in kinds)
+        known = tuple(n for n, (scope, kinds) in OPTIONS.items() if scope in (where, _BOTH) and spec.kind in kinds)
         raise TargetSpecError(f"{spec.kind} has no option {name!r}", _nearest(name, known, "options are"))
-    scope, kinds = _OPTIONS[name]
+    scope, kinds = OPTIONS[name]
     if spec.kind not in kinds:
         why = _WHY_NOT.get((name, spec.kind), f"{spec.kind} has no such setting")
         raise TargetSpecError(f"{name}= does not apply to {spec.kind}: {why}", _INSTEAD.get(name, "leave it out"))

@@ -28,7 +28,7 @@ def test_a_sure_difference_has_its_interval() -> None:
 def test_no_difference_says_which_one_would_have_been_seen() -> None:
     text, _ = found(*side("etcd", 100, 0.04), *side("raft", 100.5, -0.04))
     assert text.startswith("No difference was seen between") and text.endswith(
-        "% would have been. Requests failed: 1.9 % on etcd (1.2.3) and 2.0 % on raft (1.2.3)."
+        "% would have been detected. Requests failed: 1.9 % on etcd (1.2.3) and 2.0 % on raft (1.2.3)."
     )
     assert "answered the most" not in text
 
