@@ -111,10 +111,10 @@ def steal_and_load(seconds: float = 0.5) -> Finding:
     seen = f"steal {100 * steal:.1f} %, others use {100 * busy:.0f} % of the cores"
     if steal > STEAL_BAD:
         return Finding("steal and load", BAD, seen, "the hypervisor gives this machine's cores away: use another one")
-    if steal > STEAL_WARN:
-        return Finding("steal and load", WARN, seen, "repeat and interleave: kvbench run --repeat 10")
     if busy > BUSY_WARN:
         return Finding("steal and load", WARN, seen, "stop other processes (see top)")
+    if steal > STEAL_WARN:
+        return Finding("steal and load", WARN, seen, "repeat and interleave: kvbench run --repeat 10")
     return Finding("steal and load", OK, seen)
 
 
@@ -269,7 +269,8 @@ def etcd_verdict(times_us: Sequence[float], core_count: float, memory_bytes: int
         " under heavy load)."
     )
     if p99_ms >= limit_ms or present.syncs_s < etcd_hardware.SYNCS_S_MIN:
-        return Finding(ETCD_FITNESS, BAD, f"No: {disk}", "give etcd an SSD that nothing else writes to")
+        remedy = "give etcd an SSD that nothing else writes to; busy cores also delay syncs, so test on an idle machine"
+        return Finding(ETCD_FITNESS, BAD, f"No: {disk}", remedy)
     met, lacking = etcd_hardware.largest_size(present)
     has = f"{core_count:g} core{'' if core_count == 1 else 's'} and {present.memory_gb:.1f} GB of memory"
     if not met:
