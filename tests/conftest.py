@@ -15,7 +15,7 @@ PLAIN = tuple(
     for name in (
         "analysis", "artifact", "compare", "export", "faults", "gate", "kubernetes", "measure", "report", "run",
         "study", "targets", "stats/test_percentiles.py", "test_cache_folder.py", "test_cli.py", "config",
-        "test_demo.py", "test_doctor.py", "test_manual.py", "test_workloads.py", "capacity",
+        "test_demo.py", "test_doctor.py", "test_manual.py", "test_workloads.py", "record", "capacity",
     )
 )  # fmt: skip
 """Files, and folders of files, whose subjects call no kernel."""

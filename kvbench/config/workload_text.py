@@ -8,7 +8,7 @@ from typing import Any
 from kvbench.config.application import APPLICATION, APPLICATION_EVENT
 from kvbench.config.faults import CLIENT, FAULT
 from kvbench.config.pods_keys import BUDGETS, EVENTS, NAMESPACES, NODES, PODS, SCHEDULER, STORE
-from kvbench.config.source import Document
+from kvbench.config.source import Document, decode
 from kvbench.config.study_keys import CITED, MAIN, STUDY, VARIANT
 from kvbench.config.table import Key, KeyTable
 from kvbench.config.trace import TRACE
@@ -100,6 +100,8 @@ def starting_file(name: str) -> str:
     It loads to the same plan. Raises ConfigError for an unknown name.
     """
     workload = load_workload(name)
+    if workload.plan.replay:
+        return decode(workload.path.read_bytes(), name)
     values = Document.read(workload.path, name).values
     lines = [
         f"# {workload.question}",
