@@ -13,6 +13,7 @@ from rich.table import Table
 
 from kvbench.cli import consoles
 from kvbench.config.pods import PodsWorkload
+from kvbench.config.pods_memory import require_memory, scheduling_bytes
 from kvbench.config.pods_run import load_any_pods
 from kvbench.config.scheduler_perf.workload import BenchmarkWorkload
 from kvbench.config.source import ConfigError
@@ -27,6 +28,11 @@ from kvbench.sched.state import Engine
 CHUNK = 1000
 """Pods placed before Ctrl-C is heard."""
 REASONS_SHOWN = 10
+CHUNK_VISITS = 20_000_000
+"""Nodes and pods that a slow engine visits between checks for Ctrl-C."""
+DEFAULT_VISITS_MAX = 10**11
+"""A slow engine takes many minutes for more, so it runs only on request."""
+PROGRESS_S = 5.0
 
 
 @dataclass(frozen=True)
@@ -64,8 +70,11 @@ def schedule_command(name: str, engines: Sequence[str], settings: Sequence[str],
         left_out = "its [[events]] are ignored and all nodes exist from the start: only `kvbench run` supports events"
         print(f"kvbench: {workload.name}: {left_out}", file=sys.stderr, flush=True)
     ahead.compile_ahead([KERNELS], say)
-    named = [workload.options.engine] if workload.names_engine else list(Engine)
-    chosen = list(dict.fromkeys(engines)) or [engine.name.lower() for engine in named]
+    chosen = list(dict.fromkeys(engines)) or [engine.name.lower() for engine in default_engines(workload)]
+    nodes, pods = len(workload.nodes), len(workload.spec_of)
+    needed = scheduling_bytes(nodes, pods, len(workload.specs), len(chosen))
+    if estimate := require_memory(workload.name, nodes, pods, needed):
+        print(f"kvbench: {estimate}", file=sys.stderr, flush=True)
     done = []
     for engine in chosen:
         say(f"{workload.name}: {len(workload.spec_of):,} pods, engine {engine}")
@@ -76,6 +85,22 @@ def schedule_command(name: str, engines: Sequence[str], settings: Sequence[str],
     else:
         show(workload, done, alike)
     return ExitCode.OK if alike else ExitCode.INVALID_RUN
+
+
+def default_engines(workload: PodsWorkload) -> list[Engine]:
+    """The engines to run without ``--engine``."""
+    if workload.names_engine:
+        return [workload.options.engine]
+    if len(workload.spec_of) * visits(workload) <= DEFAULT_VISITS_MAX:
+        return list(Engine)
+    note = "skipping the engines rescan and incremental, which are too slow at this size; --engine runs them anyway"
+    print(f"kvbench: {workload.name}: {note}", file=sys.stderr, flush=True)
+    return [Engine.KVBENCH]
+
+
+def visits(workload: PodsWorkload) -> int:
+    """The most nodes and pods that a slow engine visits for one decision."""
+    return len(workload.nodes) + len(workload.spec_of)
 
 
 def say(line: str) -> None:
@@ -89,8 +114,15 @@ def place(workload: PodsWorkload, engine: str) -> Placement:
     options = replace(workload.options, engine=Engine[engine.upper()])
     try:
         replay = replace(workload, options=options).replay()
+        # A vectorized scan is about ten times faster per node.
+        visited = len(workload.nodes) // 10 if options.engine == Engine.KVBENCH else visits(workload)
+        replay.chunk = min(CHUNK, CHUNK_VISITS // (visited + 1) + 1)
         wall, cpu = time.perf_counter(), time.thread_time()
-        sum(replay.run())
+        reported = wall
+        for _ in replay.run():
+            if time.perf_counter() - reported > PROGRESS_S:
+                reported = time.perf_counter()
+                say(f"{engine}: {replay.arrived:,} of {len(workload.spec_of):,} pods")
     except ClusterError as problem:
         raise ConfigError(f"{workload.name}: {problem}") from None
     return Placement(engine, replay.scheduler, time.perf_counter() - wall, time.thread_time() - cpu)

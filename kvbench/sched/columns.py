@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 
 from kvbench.jit.records import Numbers, new_table
+from kvbench.sched.class_tables import classes_for
 from kvbench.sched.kept import CHANGED, SLOTS, tiles
 from kvbench.sched.labels import Kinds, NodeLabels
 from kvbench.sched.limits import NODES_MAX
@@ -79,16 +80,19 @@ def new_state(nodes: Sequence[Node], specs: Sequence[Pod], spec_of: Numbers, opt
     general["preemption"], general["seed"] = options.preemption, options.seed
     general["lowest"] = min(spec.priority for spec in specs)
     frequency = np.bincount(spec_of, minlength=len(specs))
+    spec_columns = new_specs(specs, resources, labels, kind_of, view_of, (rule_starts, share_starts), frequency)
+    cached_nodes = len(nodes) if options.engine == Engine.KVBENCH else 1
     state = State(
         general=general,
         nodes=new_nodes(nodes, resources),
         fast=new_fast(len(nodes)),
         pods=new_pods(spec_of),
-        specs=new_specs(specs, resources, labels, kind_of, view_of, (rule_starts, share_starts), frequency),
+        specs=spec_columns,
         views=views,
         rows=rows,
         work=new_work(len(nodes), len(spec_of), int(np.diff(rule_starts).max(initial=0))),
-        kept=new_kept(len(nodes) if options.engine == Engine.KVBENCH else 1),
+        kept=new_kept(cached_nodes, int(spec_columns.slot.max(initial=0)) + 1),
+        classes=classes_for(cached_nodes, frequency, spec_columns.rules_end - spec_columns.rules),
         budgets=new_budgets(options.budgets, specs, len(spec_of)),
     )
     if options.engine == Engine.KVBENCH:
@@ -166,8 +170,10 @@ def new_rows(kinds: Sequence[Pod], labels: NodeLabels) -> tuple[Rows, Column, Co
     shares = rules.shares()
     row = new_table(Row, max(len(rules.rows), 1))
     domains = [int(domain.max(initial=-1)) + 1 for domain in rules.topologies]
+    covered = [np.count_nonzero(domain >= 0) for domain in rules.topologies]
     for position, (topology, _, _) in enumerate(rules.rows):
         row[position]["topology"], row[position]["domains"] = topology, domains[topology]
+        row[position]["per_node"] = int(domains[topology] == covered[topology])
     # One more each, so that what is in no domain can be looked up like the rest.
     row["first"] = np.cumsum(row["domains"] + 1) - row["domains"] - 1
     total = int(row["domains"].sum()) + len(row)
@@ -333,12 +339,12 @@ def new_budgets(budgets: Sequence[Budget], specs: Sequence[Pod], pods: int) -> B
     )
 
 
-def new_kept(nodes: int) -> Kept:
+def new_kept(nodes: int, slots: int) -> Kept:
     """Nothing kept yet."""
     return Kept(
-        keys=np.zeros(SLOTS * nodes, np.int32),
-        best=np.full(SLOTS * tiles(nodes), -1, np.int32),
-        seen=np.full(SLOTS, -1, np.int64),
-        scaled=np.zeros(2 * SLOTS, np.int64),
+        keys=np.zeros(slots * nodes, np.int32),
+        best=np.full(slots * tiles(nodes), -1, np.int32),
+        seen=np.full(slots, -1, np.int64),
+        scaled=np.zeros(2 * slots, np.int64),
         changed=np.zeros(CHANGED, np.int64),
     )

@@ -2,7 +2,7 @@
 
 from kvbench.jit import kernel
 from kvbench.jit.records import Numbers
-from kvbench.sched import kept, plain, vector
+from kvbench.sched import by_class, kept, partition, plain, vector
 from kvbench.sched.filters import prepare, rejection
 from kvbench.sched.placing import put_on
 from kvbench.sched.preemption import make_room
@@ -50,6 +50,24 @@ def choose(state: State, spec: int) -> int:
         return int(only) if only < general["nodes"] and rejection(state, spec, only) == 0 else -1
     if general["engine"] != KVBENCH:
         return plain.choose(state, spec)
-    if state.specs.slot[spec] >= 0:
-        return kept.choose(state, spec)
-    return vector.choose(state, spec)
+    return choose_fast(state, spec)
+
+
+@kernel
+def choose_fast(state: State, spec: int) -> int:
+    """The engine kvbench: use kept scores if they are valid, else equivalence classes, else scan all nodes."""
+    general, slot, number = state.general[0], state.specs.slot[spec], state.classes.partition_of[spec]
+    if plain.wanted(general["nodes"], general["percentage"]) < general["nodes"]:
+        return vector.choose(state, spec)
+    if slot >= 0:
+        if kept.catch_up(state, spec, slot):
+            if number >= 0:
+                partition.count_bypass(state, state.classes.partitions[number])
+            return kept.best(state, spec, slot)
+        state.kept.seen[slot] = -1
+    if number >= 0 and partition.refresh(state, spec, state.classes.partitions[number]):
+        return by_class.choose(state, spec, state.classes.partitions[number])
+    node = vector.choose(state, spec)
+    if slot >= 0 and node >= 0:
+        kept.keep(state, slot)
+    return node

@@ -69,9 +69,9 @@ class GangPlacer:
         state = self._scheduler.state
         saved = state.views.reason.copy()
         state.views.reason.reshape(-1, len(nodes))[:, ~nodes] = Reason.NODE_AFFINITY
-        state.kept.seen[:] = -1
+        state.kept.seen[:] = state.classes.partitions["seen"] = -1
         try:
             yield
         finally:
             state.views.reason[:] = saved
-            state.kept.seen[:] = -1
+            state.kept.seen[:] = state.classes.partitions["seen"] = -1

@@ -2,15 +2,13 @@
 
 A pod that is placed changes one node. As long as the next one has the same spec, the scores of all others stand, and
 the best of them is found through the best of each tile. That holds for pods without rules about others, and while the
-same nodes fit: where a node is filled or freed, all places in the heap behind it move, and all is worked out anew.
+same nodes fit: where a node is filled or freed, all places in the heap behind it move, and the scores are dropped.
 """
 
 import numpy as np
 
 from kvbench.jit import kernel
-from kvbench.sched import vector
 from kvbench.sched.filters import rejection
-from kvbench.sched.plain import wanted
 from kvbench.sched.scores import resource_score, view_score
 from kvbench.sched.state import Int32s, State
 from kvbench.sched.vector import MASK, SHIFT
@@ -22,22 +20,6 @@ CHANGED = 4096
 """Nodes in the ring of changes; a power of two."""
 CHANGES_MAX = 256
 """More of them than this cost as much as a new start."""
-
-
-@kernel
-def choose(state: State, spec: int) -> int:
-    """The node for a pod of ``spec``, -1 when none fits; ``spec`` has a slot."""
-    general = state.general[0]
-    if wanted(general["nodes"], general["percentage"]) < general["nodes"]:
-        return vector.choose(state, spec)
-    slot = state.specs.slot[spec]
-    if catch_up(state, spec, slot):
-        return best(state, spec, slot)
-    state.kept.seen[slot] = -1
-    node = vector.choose(state, spec)
-    if node >= 0:
-        keep(state, slot)
-    return node
 
 
 @kernel

@@ -15,7 +15,7 @@ from kvbench.sched.scores import (
     spread_share,
     view_score,
 )
-from kvbench.sched.state import Engine, RuleKind, State
+from kvbench.sched.state import Engine, Row, RuleKind, State
 
 RESCAN = int(Engine.RESCAN)
 SPREAD_SCORE, PREFERENCE = int(RuleKind.SPREAD_SCORE), int(RuleKind.PREFERENCE)
@@ -101,6 +101,12 @@ def search(state: State, spec: int) -> int:
 @kernel
 def score(state: State, spec: int, found: int) -> None:
     """Write the score of each node found to ``work.total``."""
+    score_found(state, spec, found, False)
+
+
+@kernel
+def score_found(state: State, spec: int, found: int, by_class: bool) -> None:
+    """Like ``score``. With ``by_class``, each node found stands for ``classes.sizes`` equivalent nodes."""
     work, views = state.work, state.views
     first = state.specs.view_of[spec] * state.general[0]["nodes"]
     taints_most, preference_most = 0, 0
@@ -118,13 +124,13 @@ def score(state: State, spec: int, found: int) -> None:
         spreads += kind == SPREAD_SCORE
         preferences += kind == PREFERENCE
     if spreads:
-        score_spread(state, spec, found)
+        score_spread(state, spec, found, by_class)
     if preferences:
         score_affinity(state, spec, found)
 
 
 @kernel
-def score_spread(state: State, spec: int, found: int) -> None:
+def score_spread(state: State, spec: int, found: int, by_class: bool) -> None:
     """Add PodTopologySpread. A node that lacks one of the topologies gets nothing."""
     work, rows, nodes = state.work, state.rows, state.general[0]["nodes"]
     for place in range(found):
@@ -134,7 +140,7 @@ def score_spread(state: State, spec: int, found: int) -> None:
         if rule["kind"] != SPREAD_SCORE:
             continue
         row = rows.row[rule["row"]]
-        weight = work.logarithms[domains_found(state, row["topology"], found) + 2]
+        weight = work.logarithms[domains_found(state, row, found, by_class) + 2]
         for place in range(found):
             node = work.found[place]
             domain = rows.domain[row["topology"] * nodes + node]
@@ -154,13 +160,18 @@ def score_spread(state: State, spec: int, found: int) -> None:
 
 
 @kernel
-def domains_found(state: State, topology: int, found: int) -> int:
+def domains_found(state: State, row: Row, found: int, by_class: bool) -> int:
     """The number of different domains among the nodes found."""
-    work, nodes = state.work, state.general[0]["nodes"]
-    work.seen[:nodes] = 0
+    work, first = state.work, row["topology"] * state.general[0]["nodes"]
     different = 0
+    if row["per_node"]:
+        for place in range(found):
+            if state.rows.domain[first + work.found[place]] >= 0:
+                different += state.classes.sizes[place] if by_class else 1
+        return different
+    work.seen[: row["domains"]] = 0
     for place in range(found):
-        domain = state.rows.domain[topology * nodes + work.found[place]]
+        domain = state.rows.domain[first + work.found[place]]
         if domain >= 0 and work.seen[domain] == 0:
             work.seen[domain] = 1
             different += 1

@@ -154,4 +154,7 @@ def _evicted_together(groups: Sequence[Group]) -> Iterator[Group]:
 def _columns(parts: Any) -> Iterator[Column]:
     """Every array in nested bundles."""
     for part in parts:
-        yield from [part] if isinstance(part, np.ndarray) else _columns(part)
+        if isinstance(part, np.ndarray):
+            yield part
+        elif isinstance(part, tuple):
+            yield from _columns(part)
