@@ -141,7 +141,7 @@ def test_what_kvbenchs_schedulers_lack_is_named_and_kubernetes_gets_it(config: P
          ' "createNode"'),
         ("", (CONFIG, "# nothing"), "is empty"),
         ("Spreading/5Nodes", ("count: 4", "steadyState: true"), 'duration has to be a time such as "10s"'),
-        ("Spreading/5Nodes", ("nodes: 5,", "nodes: 500000,"), "the limit is 100,000"),
+        ("Spreading/5Nodes", ("nodes: 5,", "nodes: 1500000,"), "the limit is 1,000,000"),
         ("Spreading/5Nodes", ("$nodes", "$machines"), 'names "machines", which the workload\'s params lack'),
         ("Spreading/5Nodes", ("count: 4", "count: 4\n    cuont: 3"), 'cuont"; did you mean "count"'),
         ("Spreading/5Nodes", ("    collectMetrics: true\n  workloads:\n  - name: 5", "  workloads:\n  - name: 5"),
