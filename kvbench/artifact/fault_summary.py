@@ -36,6 +36,7 @@ def faults_of(result: PhaseResult, events: Sequence[Event], timeline: Timeline |
             limit_ns=min(load_ns, starts[place + 1]) if place + 1 < len(began) else load_ns,
             is_last=place + 1 == len(began),
             is_first=place == 0,
+            marked_ns=int(event["t_ns"]) - result.start_ns if event["kind"] == schema.MARK else None,
         )
         if span.start_ns < span.limit_ns:
             is_cut = event["kind"] == schema.FAULT_STARTED and not span.is_last and (

@@ -146,7 +146,7 @@ def lines(comparison: Comparison) -> Iterator[str]:
             if len(last["unplaced"]) > REASONS_SHOWN:
                 yield f"... and {len(last['unplaced']) - REASONS_SHOWN:,} more reasons: --json has all of them."
             if not last["checked"]:
-                yield f"{side.name}, {phase}: the pods were not read back, so their placement is unverified"
+                yield f"{side.name}, {phase}: the placement rules were not verified"
             for reason, count in last["refused"].items():
                 yield f"{side.name}, {phase}: {count:,} pods refused by their nodes ({reason}), and replaced"
             if last["foreign"]:

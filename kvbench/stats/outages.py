@@ -4,7 +4,7 @@ All of it comes from SEEN rows: successes and failures in steps of 10 ms, by ope
 they belong to. Times are ns since the phase began.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 import numpy.typing as npt
@@ -55,6 +55,8 @@ class Span:
     """Whether no other fault follows: then failures after the load's end are its own, too."""
     is_first: bool = True
     """Whether none came before: then failures of requests that had waited for long are its own, too."""
+    marked_ns: int | None = None
+    """When a mark arrived. Its ``start_ns`` is earlier, because the user may have announced the fault late."""
 
 
 @dataclass(frozen=True)
@@ -137,6 +139,9 @@ def _recovery(successes: Seen, span: Span, before: float, begin_ns: int, end_ns:
 
     ``begin_ns`` to ``end_ns``: the longest time without a success.
     """
+    if span.marked_ns is not None:
+        has_outage = end_ns - begin_ns >= BIN_NS
+        span = replace(span, start_ns=min(span.marked_ns, begin_ns) if has_outage else span.marked_ns)
     bins = RATE_NS // BIN_NS
     known = max(0, span.limit_ns - span.start_ns) // BIN_NS
     if known < bins:
@@ -147,6 +152,9 @@ def _recovery(successes: Seen, span: Span, before: float, begin_ns: int, end_ns:
     full = before * BIN_NS
     rates = np.convolve(np.minimum(counts, full), np.ones(bins), "valid") / (full * bins)
     back = np.flatnonzero(rates >= BACK_SHARE)
+    if end_ns - begin_ns >= RATE_NS and (span.undone_ns is None or begin_ns < span.undone_ns):
+        # The outage may come late, as in a rolling upgrade. Good seconds before it are not a recovery.
+        back = back[span.start_ns + back * BIN_NS >= begin_ns]
     if len(back) == 0:
         return None
     moment_ns = span.start_ns + int(back[0]) * BIN_NS

@@ -109,3 +109,16 @@ def test_without_a_single_answer_nothing_is_known() -> None:
     rows = np.zeros(0, SEEN)
     cost = cost_of(rows, Span(10 * S, None, 30 * S), rate_before(rows, 10 * S))
     assert cost.to_ns is None and cost.recovery_ns is None and cost.goodput is None
+
+
+@pytest.mark.parametrize(
+    ("span", "recovery_s"),
+    [
+        (Span(10 * S, 20 * S, 30 * S), 5),
+        (Span(9 * S, None, 30 * S, marked_ns=14 * S), 3),
+        (Span(5 * S, None, 30 * S, marked_ns=10 * S), 5),
+    ],
+)
+def test_good_seconds_before_the_outage_are_no_recovery(span: Span, recovery_s: int) -> None:
+    rows = answered(every(S // 1000, (0, 12), (15, 30)))
+    assert cost_of(rows, span, rate_before(rows, 5 * S)).recovery_ns == pytest.approx(recovery_s * S, abs=S // 10)
