@@ -72,9 +72,9 @@ def _check_branch(history: History, ttl_ns: int, renewed_ns: int) -> list[Violat
     late_ns = rows["invoked"] - np.maximum(rows["returned"][last], renewed_ns)
     rules = (
         (is_gone & refreshes[last] & (rows["returned"] < begun[lease]) & (since_ns < ttl_ns), last,
-         "a lease was gone before its time to live was over"),
-        (found & (rows["invoked"] > done[lease]), None, "a lease was there after it had been revoked"),
-        (found & is_look & (late_ns > ttl_ns + GRACE_NS), last, "a lease was there long after its time to live"),
+         "a lease expired before its time to live was over"),
+        (found & (rows["invoked"] > done[lease]), None, "a lease still existed after it had been revoked"),
+        (found & is_look & (late_ns > ttl_ns + GRACE_NS), last, "a lease still existed long after its time to live"),
     )  # fmt: skip
     violations = []
     for wrong, befores, what in rules:

@@ -33,8 +33,8 @@ WATCHED_VALUE_BYTES_MIN = 16
 """A watched put carries its send time in its value."""
 OWN_PHASES = ("parents", "preload")
 NOT_IN_A_MIX = {
-    Kind.WATCH: "is not sent by the mix: watches are set before the first phase, by [watch] watchers",
-    Kind.MAKE_PARENT: "is preparation that kvbench does by itself",
+    Kind.WATCH: "is not part of the mix: use [watch] watchers, which creates watches before the first phase",
+    Kind.MAKE_PARENT: "is a setup step that kvbench performs automatically",
 }
 TABLES = {"load": LOAD, "keys": KEYS, "values": VALUES, "watch": WATCH, "client": CLIENT, "gate": GATE}
 MIX: Mapping[str, Kind] = {name: kind for name, kind in KINDS_BY_NAME.items() if kind not in NOT_IN_A_MIX}
@@ -69,7 +69,7 @@ def load_workload(name: str | os.PathLike[str], settings: Sequence[str] = ()) ->
     shown = str(path) if path.parent != WORKLOADS_FOLDER else f"workloads/{path.name}"
     document = Document.read(path, shown)
     if "pods" in document.values:
-        raise ConfigError(f"{shown}: places pods on nodes, which `kvbench run` and `kvbench schedule` do")
+        raise ConfigError(f"{shown}: is a pod workload; use it with `kvbench run` or `kvbench schedule`")
     for setting in settings:
         document.override(setting)
     top = Table(document, (), document.values, TOP)
@@ -213,7 +213,7 @@ def _clients(load: Table, phases: tuple[Phase, ...]) -> tuple[int, int]:
     if connections <= clients or not any(phase.arrival == "closed" for phase in phases):
         return clients, connections
     problem = (
-        f"cannot be: {connections:,} connections for {clients:,} clients; in a closed loop a client uses one"
+        f"does not fit: {connections:,} connections for {clients:,} clients; in a closed loop a client uses one"
         f" connection, so {connections - clients:,} would stay idle (set both load.clients and load.connections)"
     )
     return clients, load.at_most("connections", connections, clients, ("load", "clients"), problem)
@@ -263,7 +263,7 @@ def _keys(table: Table) -> Keys:
     if not keys.prefix:
         table.fail("prefix", "cannot be empty: kvbench only ever touches keys under a prefix of its own")
     if not all(" " < letter <= "~" for letter in keys.prefix):
-        table.fail("prefix", "has to be printable ASCII without blanks: it is part of every key and of znode paths")
+        table.fail("prefix", "has to be printable ASCII without spaces: it is part of every key and of znode paths")
     needed = key_bytes_min(keys)
     if needed > keys.size_bytes:
         table.fail(
@@ -272,7 +272,7 @@ def _keys(table: Table) -> Keys:
             f" and the digits need {needed} bytes",
         )
     if keys.distribution in ("zipfian", "latest") and keys.theta in (0.0, 1.0):
-        reason = "is the uniform distribution" if keys.theta == 0.0 else "makes the sums of the method divide by 0"
+        reason = "is the uniform distribution" if keys.theta == 0.0 else "makes the Zipfian generator divide by 0"
         table.fail("theta", f"cannot be {keys.theta:g}, which {reason}; 0.99 is the usual value")
     if keys.distribution == "hotspot" and keys.hot_keys in (0.0, 1.0):
         table.fail("hot_keys", f"is {keys.hot_keys:g}: a hotspot is a share of the keys between 0 and 1, such as 0.2")
@@ -290,7 +290,7 @@ def key_bytes_min(keys: Keys) -> int:
 def _values(table: Table) -> Values:
     given = table.last_typed("size_bytes", "sizes_bytes")
     if len(given) == 2:
-        table.fail("sizes_bytes", "and size_bytes exclude each other")
+        table.fail("sizes_bytes", "and size_bytes are mutually exclusive")
     key = given[0] if given else "size_bytes"
     items = table.values.get(key, VALUES["size_bytes"].default)
     sizes = tuple(table.as_integer(key, item) for item in (items if isinstance(items, list) else [items]))
@@ -309,11 +309,11 @@ def _values(table: Table) -> Values:
         table.fail(key, 'has to be [least, most] with the distribution "uniform"')
     if distribution == "weighted":
         if len(weights) != len(sizes):
-            table.fail("weights", f"are {len(weights)}, but there are {len(sizes)} sizes")
+            table.fail("weights", f"has {len(weights)} entries, but there are {len(sizes)} sizes")
         if sum(weights) == 0:
             table.fail("weights", "are all zero, so no size could ever be chosen")
     elif weights:
-        table.fail("weights", f'mean nothing with the distribution "{distribution}"; "weighted" uses them')
+        table.fail("weights", f'do not apply to the distribution "{distribution}"; "weighted" uses them')
     return Values(sizes, distribution, weights, table.number("compressibility"))
 
 
@@ -356,9 +356,9 @@ def _phases(top: Table, mode: str, keys: Keys) -> tuple[Phase, ...]:
     for table in tables:
         name = table.text("name")
         if not name or name in OWN_PHASES:
-            table.fail("name", f'cannot be "{name}": it has to be a name, and kvbench has phases of its own so called')
+            table.fail("name", f'cannot be "{name}": that name is empty or reserved for kvbench\'s own phases')
         if name in names:
-            table.fail("name", f'"{name}" stands twice: phases are told apart by their names')
+            table.fail("name", f'"{name}" appears twice: phase names must be unique')
         names.append(name)
         phase = _phase(table, name, mode, keys)
         if phase.count or phase.duration_s:
@@ -373,7 +373,7 @@ def _phase(table: Table, name: str, mode: str, keys: Keys) -> Phase:
     """A phase, without count and duration when it is switched off."""
     given = table.last_typed("rate_ops_s", "rates_ops_s")
     if len(given) == 2:
-        table.fail("rate_ops_s", "and rates_ops_s exclude each other")
+        table.fail("rate_ops_s", "and rates_ops_s are mutually exclusive")
     phase = Phase(
         name=name,
         count=table.integer("count"),
@@ -395,11 +395,11 @@ def _check_arrival(table: Table, phase: Phase, key: str) -> None:
     rates = phase.rates_ops_s
     if phase.arrival == "closed":
         if rates:
-            table.fail(key, 'means nothing in a closed loop: set arrival = "constant", "poisson", "ramp" or "steps"')
+            table.fail(key, 'does not apply to a closed loop: set arrival = "constant", "poisson", "ramp" or "steps"')
         return
     if phase.arrival in ("constant", "poisson"):
         if len(rates) != 1:
-            table.fail("rate_ops_s", f'is missing: the arrival "{phase.arrival}" has one rate')
+            table.fail("rate_ops_s", f'is missing: the arrival "{phase.arrival}" needs a rate')
         if rates[0] == 0:
             table.fail(key, "is 0, so no request would ever be due")
         return

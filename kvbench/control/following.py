@@ -27,10 +27,7 @@ ANSWER_S = 5.0
 JUDGE_S = 600.0
 FAR = 1 << 62
 ENDED = ("Failed", "Unknown")
-NO_HISTORY = (
-    "which nodes pods had in between, and what was deleted, as {why} (how often each pod was"
-    " written and its node in the end were checked)"
-)
+NO_HISTORY = "intermediate bindings and deletions, because {} (each pod's write count and final node were checked)"
 
 
 def why_not(spec: TargetSpec, workload: PodsWorkload) -> str:
@@ -66,7 +63,7 @@ class Following:
         """Until it watches. Raises EngineError."""
         if self._answer(START_S) is not True:
             self.close()
-            raise EngineError("the pods' history cannot be followed: the store lets nobody watch /registry/pods/")
+            raise EngineError("the pods' history cannot be followed: the store does not allow watching /registry/pods/")
 
     def _ask(self, question: Claims | None, patience_s: float) -> Any:
         with suppress(OSError):
@@ -145,7 +142,7 @@ def judge_versions(
 def missing(found: Mapping[str, str], claims: Claims) -> list[Problem]:
     """Pods that count as bound and are elsewhere, or gone though nothing was deleted."""
     return [
-        Problem(f"{key} counts as bound to {node}, and {'is on ' + found[key] if found.get(key) else 'is not'}")
+        Problem(f"{key} counts as bound to {node}, but {'is on ' + found[key] if found.get(key) else 'is not'}")
         for key, node in claims.bound.items()
         if (key in found or not claims.deletions) and found.get(key) != node
     ]

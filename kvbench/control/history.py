@@ -165,7 +165,7 @@ class History:
     def _end(self, version: Version, life: Life | None) -> None:
         """A key is gone. What was no pod is nobody's concern."""
         if life is None:
-            self._add(Problem(f"{version.key} was deleted, but nothing told of its creation"))
+            self._add(Problem(f"{version.key} was deleted, but its creation was never reported"))
             return
         del self.lives[version.key]
         if not life.notes:
@@ -201,7 +201,7 @@ class History:
         """Pods that are not there, though no deletion was told."""
         for key, life in self.lives.items():
             if key not in final and life.notes:
-                end = Note(life.revision, "", "the last version; the store does not hold it in the end")
+                end = Note(life.revision, "", "the last version; the store no longer holds it at the end")
                 yield Problem(f"{key} vanished: it is not in the store, and nothing deleted it", (*life.notes, end))
 
     def _deleted_by_nobody(self, asked: int) -> Iterator[Problem]:
@@ -209,10 +209,10 @@ class History:
         if self.deleted <= asked:
             return
         if asked:
-            yield Problem(f"{self.deleted:,} pods were deleted, and only {asked:,} deletions were asked for")
+            yield Problem(f"{self.deleted:,} pods were deleted, but only {asked:,} deletions were requested")
             return
         for key, notes in self._first_deleted:
-            yield Problem(f"{key} vanished: it was deleted, and nobody asked for that", notes)
+            yield Problem(f"{key} vanished: it was deleted without a request", notes)
 
     def _unwatched(self, final: Mapping[str, int]) -> Iterator[Problem]:
         """Versions that the store has and its watch did not tell of."""
@@ -220,7 +220,7 @@ class History:
             life = self.lives.get(key)
             if life is None or life.revision != revision:
                 notes = () if life is None else tuple(life.notes)
-                yield Problem(f"{key} was written at revision {revision}, which its watch did not tell of", notes)
+                yield Problem(f"{key} was written at revision {revision}, which its watch did not report", notes)
 
     def _otherwise(self, claims: Claims) -> Iterator[Problem]:
         """Pods that the control plane counts as bound, and whose history says something else."""
@@ -231,6 +231,6 @@ class History:
                 continue
             notes = [] if life is None else life.notes
             if not notes or notes[-1].node != node:
-                yield Problem(f"{key} counts as bound to {node}, which its history does not say", tuple(notes))
+                yield Problem(f"{key} counts as bound to {node}, which its history does not show", tuple(notes))
         if self.bound < claims.accepted:
-            yield Problem(f"{claims.accepted:,} pods count as bound, and only {self.bound:,} were")
+            yield Problem(f"{claims.accepted:,} pods count as bound, but only {self.bound:,} were")

@@ -99,7 +99,7 @@ class _Gate:
         if any(finding.why for finding in self.findings):
             return "more pairs would not help"
         if self.pairs >= self.request.pairs_max:
-            return f"{self.pairs} pairs were made (--max-pairs)"
+            return f"{self.pairs} pairs were run (--max-pairs)"
         if self.pairs and self.elapsed_s * (self.pairs + 1) / self.pairs > self.request.budget_s:
             return f"another pair would exceed {verdict_text.time_of(self.request.budget_s)} (--budget)"
         return ""

@@ -103,7 +103,7 @@ class KubernetesEngine(PodsEngine):
                 body = compact({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}).encode()
                 status, answer = caller.call("POST", "/api/v1/namespaces", body)
                 if status not in (HTTPStatus.CREATED, HTTPStatus.CONFLICT):
-                    raise EngineError(f"the API server makes no namespace {name}: {message_of(answer)}")
+                    raise EngineError(f"the API server did not create the namespace {name}: {message_of(answer)}")
         except OSError as error:
             raise EngineError(f"the API server does not answer: {error}") from None
         finally:
@@ -113,7 +113,7 @@ class KubernetesEngine(PodsEngine):
             self._check.wait()
         self._watch.start()
         if not self._watch.ready.wait(max(self.plan.timeout_s, 30.0)):
-            raise EngineError(f"the API server lets nobody watch its pods: {self._watch.failure}")
+            raise EngineError(f"the API server does not allow watching pods: {self._watch.failure}")
 
     # -- phases ---------------------------------------------------------------------------------------------------
 
@@ -249,7 +249,7 @@ class KubernetesEngine(PodsEngine):
     def _refused(self) -> None:
         """Raise what the API server says of an object that it will never take."""
         if self._creators is not None and self._creators.refused:
-            raise EngineError(f"the API server refuses what the workload has: {self._creators.refused}")
+            raise EngineError(f"the API server refuses an object of the workload: {self._creators.refused}")
 
     def _summary(self, pods: Pods, found: dict[str, Any], share: float, requests: float) -> dict[str, Any]:
         """What every phase that places pods says of them."""

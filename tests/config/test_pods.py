@@ -46,7 +46,7 @@ def test_what_cannot_be_meant_is_refused(tmp_path: Path, pods: str, said: str) -
 
 
 def test_a_run_names_the_command_that_takes_pods() -> None:
-    with pytest.raises(ConfigError, match="`kvbench run` and `kvbench schedule`"):
+    with pytest.raises(ConfigError, match="`kvbench run` or `kvbench schedule`"):
         load_workload("pods-30k-nodes-1k")
 
 

@@ -40,9 +40,9 @@ def test_what_is_right_is_left_alone() -> None:
         ),
         ([Version("b", 8, "")], {"a": 6, "b": 8}, "b lost its node n2", [3, 7, 8]),
         ([], {"a": 6}, "b vanished: it is not in the store, and nothing deleted it", [3, 7, 7]),
-        ([Version("b", 8, deleted=True)], {"a": 6}, "b vanished: it was deleted, and nobody asked for that", [3, 7, 8]),
-        ([], {"a": 6, "b": 9}, "b was written at revision 9, which its watch did not tell of", [3, 7]),
-        ([], {**FINAL, "c": 9}, "c was written at revision 9, which its watch did not tell of", []),
+        ([Version("b", 8, deleted=True)], {"a": 6}, "b vanished: it was deleted without a request", [3, 7, 8]),
+        ([], {"a": 6, "b": 9}, "b was written at revision 9, which its watch did not report", [3, 7]),
+        ([], {**FINAL, "c": 9}, "c was written at revision 9, which its watch did not report", []),
     ],
 )  # fmt: skip
 def test_what_is_planted_is_found(planted: list[Version], final: dict[str, int], said: str, proof: list[int]) -> None:
@@ -59,14 +59,14 @@ def test_a_fault_outlasts_the_pod() -> None:
 
 def test_the_control_planes_word_is_held_against_the_history() -> None:
     assert judged(RIGHT, FINAL, {"a": "n1", "b": "n1"})[0].what == (
-        "b counts as bound to n1, which its history does not say"
+        "b counts as bound to n1, which its history does not show"
     )
     whats = [problem.what for problem in judged(RIGHT[:3], {"a": 4, "b": 3})]
     assert whats == [
-        "b counts as bound to n2, which its history does not say", "2 pods count as bound, and only 1 were",
+        "b counts as bound to n2, which its history does not show", "2 pods count as bound, but only 1 were",
     ]  # fmt: skip
     many = [*RIGHT, Version("a", 8, deleted=True), Version("b", 9, deleted=True)]
-    assert judged(many, {}, {}, deletions=1)[0].what == ("2 pods were deleted, and only 1 deletions were asked for")
+    assert judged(many, {}, {}, deletions=1)[0].what == ("2 pods were deleted, but only 1 deletions were requested")
 
 
 def test_more_pods_than_it_takes_end_it() -> None:

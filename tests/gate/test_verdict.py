@@ -172,7 +172,7 @@ def test_no_recovery_is_worse_than_any_time(never: int, expected: Verdict) -> No
         for name, times in (("a", [1.0] * 6), ("b", [None] * never + [1.0] * (6 - never)))
     )
     (found,) = verdict.replay(parse_thresholds(("recovery:20%",)), baseline, candidate, "measure", True)
-    assert found.verdict == expected and f"did not come back in {never} of 6" in verdict_text.sentence(found)
+    assert found.verdict == expected and f"did not recover in {never} of 6" in verdict_text.sentence(found)
 
 
 def test_failures_after_the_last_look_prevent_a_pass() -> None:

@@ -78,7 +78,10 @@ def test_watchers_are_dealt_to_connections_of_their_own() -> None:
 
 def test_watches_that_a_server_does_not_take_are_counted(null_etcd: str) -> None:
     what = plan(watchers=1200, watched_keys=1, watch_connections=2, timeout_s=1.0)
-    said = rf"only 1,024 of 1,200 watches at {null_etcd} stood after 1 s; .* carries 512: raise watch\.connections"
+    said = (
+        f"only 1,024 of 1,200 watches at {null_etcd} were established after 1 s; .* allows 512 per connection: raise"
+        " watch\\.connections"
+    )
     with pytest.raises(EngineError, match=said):
         run_plan(what, "etcd", [null_etcd])
 

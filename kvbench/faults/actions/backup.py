@@ -56,7 +56,7 @@ class Restore(Maintenance):
     """The members keep their addresses, so clients find the restored cluster by reconnecting."""
 
     name = "restore"
-    summary = "Ends all members, and starts them again from the latest backup."
+    summary = "Stops all members, and starts them again from the latest backup."
     controls = Resource.PROCESS | Resource.DISK
 
     bump: bool = option(True, "continue from a higher revision than any client has seen, so that watchers list again.")
