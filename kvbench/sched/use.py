@@ -19,7 +19,9 @@ def extent(columns: Columns) -> dict[str, dict[str, float]]:
     found = {}
     for name, column in columns.items():
         values = column if len(column) else np.zeros(1)
-        found[name] = {"least": float(values.min()), "mean": float(values.mean()), "most": float(values.max())}
+        least, most = float(values.min()), float(values.max())
+        # Rounding can push the mean of many equal values past them.
+        found[name] = {"least": least, "mean": min(max(float(values.mean()), least), most), "most": most}
     return found
 
 
