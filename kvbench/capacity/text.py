@@ -23,6 +23,7 @@ ACTIVITIES = {
     "POST pods/binding": "binding pods",
     "PATCH pods/status": "updating pod statuses",
     "DELETE pods": "deleting pods",
+    "GET pods": "reading pods",
     "POST events": "writing events",
     "PUT leases": "renewing node leases",
     "PATCH nodes/status": "updating node statuses",

@@ -80,6 +80,7 @@ class StoreOptions:
     list_page: int = 10_000
     reports: int = 0
     events: int = 0
+    reads: int = 0
     lease_s: float = 10.0
     node_status_s: float = 300.0
     node_bytes: int = 15_000
@@ -153,6 +154,8 @@ class PodsWorkload:
         store = asdict(self.store)
         if not self.store.restart_s:
             del store["list_page"]
+        if not self.store.reads:
+            del store["reads"]
         return {
             "nodes": len(self.nodes),
             "pods": len(self.spec_of),

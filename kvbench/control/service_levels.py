@@ -29,6 +29,7 @@ LEVELS: dict[str, tuple[float, dict[str, tuple[str, ...]]]] = {
             "PATCH pods/status": ("status", "refuse"),
             "POST pods/eviction": ("drain",),
             "DELETE pods": ("delete", "evict", "mark"),
+            "GET pods": ("get",),
             "POST events": ("event",),
             "PUT leases": ("lease",),
             "PATCH nodes/status": ("node_status",),

@@ -118,7 +118,7 @@ def new_plane(workload: PodsWorkload, scheduler: Scheduler, target: Store, commo
     node_bytes = max(store.node_bytes, int(kubelet["object_bytes"].max()) + 8)
     span = -(-(key_room + node_bytes) // buffer_bytes)
     entries = entries_of(workload)
-    slots = store.pods_at_once * (1 + store.events) + SPARE_SLOTS
+    slots = store.pods_at_once * (1 + store.events + store.reads) + SPARE_SLOTS
     buffers = min(entries + slots, ARENA_BYTES_MAX // buffer_bytes - WIDE * span)
     resources = 2 + len(extra_resources(workload))
     phase = new_table(PhaseState, 1)

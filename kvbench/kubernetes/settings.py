@@ -58,6 +58,7 @@ def why_not(spec: TargetSpec, workload: PodsWorkload | None) -> str:
         "store.lifetime_s": store.lifetime_s > 0,
         "store.restart_s": store.restart_s > 0,
         "store.reports": store.reports > 0,
+        "store.reads": store.reads > 0,
         "store.events": store.events > 0,
         "disruptionBudgets": bool(workload.options.budgets),
         f'events.what = "{KILL}"': any(event.what == KILL for event in workload.events),

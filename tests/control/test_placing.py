@@ -128,13 +128,13 @@ requests = {cpu = "100m"}
 
 def test_pods_end_and_others_follow(start: Start, tmp_path: Path) -> None:
     target = start("raft")
-    settings = "store.lifetime_s=0.3", "store.duration_s=1.5", "store.reports=2", "store.events=1"
+    settings = "store.lifetime_s=0.3", "store.duration_s=1.5", "store.reports=2", "store.events=1", "store.reads=2"
     text = '[[nodes]]\nallocatable = {cpu = "99", memory = "1Gi"}\npods = 900\n[[pods]]\ncount = 20\n'
     result, figures = place(workload(tmp_path, text, *settings, "store.pods_at_once=5"), target)
     completed = dict(zip(result.operations, result.completed.sum(axis=0).tolist(), strict=True))
     assert completed["create"] == completed["pod"] > 40
     assert completed["delete"] > 20 and completed["event"] == completed["create"]
-    assert completed["status"] == 2 * completed["create"]
+    assert completed["status"] == completed["get"] == 2 * completed["create"]
     assert len(found_in(target)) == completed["create"] - completed["delete"] and figures["unplaced"] == []
 
 

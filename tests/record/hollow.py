@@ -43,7 +43,7 @@ def node_conditions() -> list[dict[str, str]]:
 
 
 def node(number: int) -> dict[str, Any]:
-    """A node of about 15 KB: it lists 50 images, the most that a kubelet reports."""
+    """A node of about 14 KB: it lists 50 images, the most that a kubelet reports."""
     resources = {"cpu": "4", "memory": "32Gi", "pods": "110"}
     names = [f"images.example/payroll/{digest(image)}" for image in range(50)]
     images = [{"names": [f"{name}@sha256:{digest(name)}", f"{name}:1.2.3"], "sizeBytes": 10**8} for name in names]

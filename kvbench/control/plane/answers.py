@@ -13,6 +13,7 @@ from kvbench.control.plane.plane_records import (
     LEASE,
     MARK,
     NODE,
+    READ,
     REFUSE,
     REPORT,
     STALE,
@@ -102,8 +103,8 @@ def prepare_retry(plane: Plane, request: Request, code: int, revision: int) -> b
     """Whether to send a failed request again; after a conflict, on the ``revision`` that the failure branch read."""
     kind = int(request["kind"])
     if code != COMPARE_FAILED:
-        # A binding is decided anew, an event may be lost, and the next heartbeat replaces this one.
-        return kind != BIND and kind != EVENT and request["heartbeat"] == 0
+        # A binding is decided anew, an event or a read may be lost, and the next heartbeat replaces this one.
+        return kind != BIND and kind != EVENT and kind != READ and request["heartbeat"] == 0
     if kind != LEASE and kind != NODE and not requests.is_deletion(kind):
         return False
     if plane.api.reader[0]["protocol"] != ETCD or request["expected"] == 0:

@@ -18,6 +18,7 @@ from kvbench.control.plane.plane_records import (
     LEASE,
     NODE,
     NONE,
+    READ,
     REFUSE,
     REPORT,
     WAITING_FOR_NODE,
@@ -125,7 +126,7 @@ def on_bound(plane: Plane, entry: int, values: Buffer, at: int, size: int, now: 
 
 @kernel
 def count_placed(plane: Plane, entry: int, now: int) -> None:
-    """A node has accepted a pod: record how long that took, and write the pod's events."""
+    """A node has accepted a pod: record how long that took, write the pod's events, and read it."""
     phase, known = plane.phase[0], plane.entries[entry]
     kubelet = plane.kubelets[int(known["node"])]
     phase["placed"] += 1
@@ -137,6 +138,18 @@ def count_placed(plane: Plane, entry: int, now: int) -> None:
     timeline.succeeded(plane.record.seen, 0, 0, created, now)
     for number in range(int(phase["events"])):
         write_event(plane, entry, number, now)
+    for _ in range(int(phase["reads"])):
+        read_pod(plane, entry, now)
+
+
+@kernel
+def read_pod(plane: Plane, entry: int, now: int) -> None:
+    """Get a pod from the store, as a kubelet does for each status update."""
+    if plane.phase[0]["slots"] == 0 or plane.phase[0]["buffers"] == 0:
+        requests.count_not_sent(plane, READ, now, now)
+        return
+    buffer = cache.take_buffer(plane)
+    requests.prepare(plane, READ, -1, buffer, requests.key_of(plane, entry, buffer), 0, 0, now)
 
 
 @kernel

@@ -100,18 +100,21 @@ class Action(IntEnum):
     """A pod has to leave a node that is cordoned."""
     MARK = 11
     """A pod whose node does not answer is marked for deletion."""
+    READ = 12
+    """A kubelet gets a pod."""
 
 
-CREATE, BIND, REPORT, REFUSE, LEASE, NODE, DELETE, EVICT, EVENT, LIST, DRAIN, MARK = (int(kind) for kind in Action)
+CREATE, BIND, REPORT, REFUSE, LEASE, NODE, DELETE, EVICT, EVENT, LIST, DRAIN, MARK, READ = map(int, Action)
 OPERATION_NAMES = (
     "create", "bind", "status", "refuse", "lease", "node_status", "delete", "evict", "event", "list", "drain", "mark",
+    "get",
 )  # fmt: skip
 POD = "pod"
 """Not a request: a pod from its creation until it is bound."""
 
 
 class Request(TypedDict):
-    """A write that is queued or in flight."""
+    """A request that is queued or in flight."""
 
     scheduled_ns: Int64
     sent_ns: Int64
@@ -285,6 +288,7 @@ class PhaseState(CommonPhase):
     resources: Int64
     reports: Int64  # by the kubelet, about each pod
     events: Int64  # about each pod
+    reads: Int64  # of each pod
     lifetime_ns: Int64  # 0: pods stay
     spare_nodes: Int64  # in a growing cluster, the last nodes, which do not exist yet
     leases: Pulse
