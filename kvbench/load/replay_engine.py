@@ -5,6 +5,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from kvbench.admin.contract import AdminError
@@ -18,6 +19,7 @@ from kvbench.load.plan import RECORDED, Keys, Phase, Plan, Values
 from kvbench.load.recording import KEY_BYTES_MAX, read_recording
 from kvbench.load.scripts import Scripts, due_offsets_ns
 from kvbench.load.state import Choices
+from kvbench.ops.kinds import CAS
 from kvbench.ops.results import PhaseResult
 
 LIST_BUFFER_BYTES = 1 << 19
@@ -43,7 +45,7 @@ class ReplayEngine(FastEngine):
         self._compactions_s = deque(recording.select("compact")["time_s"] / plan.replay.speed)
         self._compact_to = 0
         self._compactor = ThreadPoolExecutor(1, "compactor")
-        self._connect = lambda: closing(EtcdMaintenance(addresses, credentials, COMPACTION_TIMEOUT_S))
+        self._connect = partial(EtcdMaintenance, addresses, credentials, COMPACTION_TIMEOUT_S)
         self._warn = warn
         if PROTOCOLS[kind] != ETCD:
             if plan.watchers:
@@ -78,9 +80,16 @@ class ReplayEngine(FastEngine):
             self._compact_to = self._revision()
         return super().poll()
 
+    def finish_phase(self) -> PhaseResult:
+        """A recorded conflict writes no key, but must not count as "not found"."""
+        self._join()
+        for share in self.shares:
+            share.loop.record.missing[(share.loop.choices.mix.kinds == CAS).nonzero()] = 0
+        return super().finish_phase()
+
     def _compact(self, revision: int) -> None:
         try:
-            with self._connect() as admin:
+            with closing(self._connect()) as admin:
                 admin.compact(revision)
         except AdminError as error:
             self._warn(f"a recorded compaction failed: {error.what}")

@@ -1,6 +1,7 @@
 """The writes in a write-ahead log. The log holds requests, not results, so their effects are worked out here."""
 
 import re
+from bisect import bisect_left, insort
 from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
@@ -23,13 +24,7 @@ def read_log(path: Path, progress: Callable[[str], None]) -> History:
     """The history of an etcd data folder. Raises ConfigError or OSError."""
     segments = wal.find_segments(path)
     history = History()
-    database = segments[0].absolute().parent.parent / "snap" / "db"
-    stored: dict[bytes, int | None] = {}
-    if database.is_file():
-        progress(f"reading {database}")
-        stored = {each.key: len(each.value) if each.version else None for each in read_revisions(database)}
-    else:
-        history.notes.append("there is no snap/db next to the log's folder, so keys that were not written are missing")
+    stored = _stored_sizes(segments[0].resolve().parent.parent / "snap" / "db", history.notes, progress)
     interpreter = _Interpreter(history)
     try:
         for entry in wal.read_entries(segments, history.notes, progress):
@@ -40,10 +35,24 @@ def read_log(path: Path, progress: Callable[[str], None]) -> History:
         raise ConfigError(f"{path} was written by etcd {'.'.join(map(str, interpreter.version))}; {wal.VERSIONS}")
     if not history.writes:
         raise ConfigError(f"{path}: the log has no writes through etcd's v3 API, so there is nothing to record")
-    history.initial |= {key: size for key, size in stored.items() if size is not None and key not in interpreter.exists}
+    history.initial |= {key: size for key, size in stored.items() if key not in interpreter.exists}
     if interpreter.split:
         history.notes.append(f"{interpreter.split:,} requests changed several keys; each key is replayed by itself")
     return history
+
+
+def _stored_sizes(database: Path, notes: list[str], progress: Callable[[str], None]) -> dict[bytes, int]:
+    """The value size of every key in the database, if it can be read."""
+    problem = "there is no snap/db next to the log's folder"
+    if database.is_file():
+        progress(f"reading {database}")
+        try:
+            sizes = {each.key: len(each.value) if each.version else None for each in read_revisions(database)}
+            return {key: size for key, size in sizes.items() if size is not None}
+        except ConfigError as error:
+            problem = str(error)
+    notes.append(f"keys that the log does not mention are missing, because {problem}")
+    return {}
 
 
 class _Interpreter:
@@ -58,6 +67,9 @@ class _Interpreter:
         self._position = 0
         self._outdated: dict[bytes, int] = {}
         """The highest mod revision that each key is known to have passed."""
+        self._sorted: list[bytes] = []
+        self._unsorted: list[bytes] = []
+        """Keys created since the last range delete, which are not in ``_sorted`` yet."""
         self._lease_of: dict[bytes, int] = {}
         self._attached: defaultdict[int, set[bytes]] = defaultdict(set)
 
@@ -121,6 +133,8 @@ class _Interpreter:
         key, value = put.key, put.value
         if verb == "update" and key not in self.exists:
             self._history.initial[key] = len(value)
+        if not self.exists.get(key):
+            self._unsorted.append(key)
         self.exists[key] = True
         if put.lease:
             self._lease_of[key] = put.lease
@@ -135,9 +149,14 @@ class _Interpreter:
         if not end:
             self._delete(verb, first)
             return
-        for key, exists in self.exists.items():
-            if exists and first <= key and (end == b"\0" or key < end):
+        for key in sorted(self._unsorted):
+            insort(self._sorted, key)
+        self._unsorted.clear()
+        span = slice(bisect_left(self._sorted, first), None if end == b"\0" else bisect_left(self._sorted, end))
+        for key in self._sorted[span]:
+            if self.exists[key]:
                 self._delete("remove", key)
+        del self._sorted[span]
 
     def _delete(self, verb: str, key: bytes) -> None:
         if key not in self.exists:

@@ -14,9 +14,10 @@ import pytest
 from kvbench.config.source import ConfigError
 from kvbench.load.recording import read_recording
 from kvbench.record import wal
+from kvbench.record.log_history import read_log
 from kvbench.record.messages import ClusterVersion, Entry, RaftRequest, WalRecord
 from kvbench.targets.found import find_all
-from kvbench.wire.proto.messages import PutRequest
+from kvbench.wire.proto.messages import DeleteRangeRequest, PutRequest
 from tests.record.conftest import LEASE, ODD_KEYS, SECRET, START_S, make_sources
 from tests.record.sources import everything_written, record, requests
 
@@ -143,6 +144,21 @@ def test_a_log_that_cannot_be_used_says_why(tmp_path: Path, entry: bytes, messag
     write_log(tmp_path, (1, entry))
     with pytest.raises(ConfigError, match=message):
         record(tmp_path, "--wal", tmp_path)
+
+
+def test_a_range_delete_removes_the_keys_that_exist(tmp_path: Path) -> None:
+    clear = RaftRequest(delete_range=DeleteRangeRequest(key=b"b", range_end=b"d").SerializeToString())
+    entries = [clear.SerializeToString() if key == "-" else put(key.encode(), b"") for key in "dcab-c--"]
+    write_log(tmp_path, *enumerate(entries, 1))
+    assert [each.key for each in read_log(tmp_path, print).writes if each.verb == "remove"] == [b"b", b"c", b"c"]
+
+
+def test_the_database_supplies_keys_that_the_log_lacks(sources: Path, tmp_path: Path) -> None:
+    member = shutil.copytree(sources / "data/member", tmp_path / "member")
+    write_log(member / "wal", (1, put(LEASE, b"")))
+    assert read_log(tmp_path, print).initial == dict.fromkeys(ODD_KEYS, len(SECRET))
+    (member / "snap/db").write_bytes((sources / "first.db").read_bytes()[:8192])
+    assert "damaged or incomplete" in read_log(tmp_path, print).notes[0]
 
 
 def test_entries_that_a_new_leader_overwrote_are_dropped(tmp_path: Path) -> None:
