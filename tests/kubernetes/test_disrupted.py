@@ -1,11 +1,17 @@
 """Faults and node events beneath the real kube-apiserver and kube-scheduler."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
+from kvbench.admin.credentials import NOBODY
+from kvbench.admin.etcd_maintenance import EtcdMaintenance
+from kvbench.control.reading import PODS, of_etcd
 from kvbench.kubernetes.tally import Tally
 from kvbench.wire.stored_pod import node_of
 from tests.kubernetes.test_placing import run
@@ -66,3 +72,29 @@ def test_new_nodes_get_pods_and_those_of_drained_nodes_are_replaced(kubernetes: 
 def test_the_check_counts_what_a_restore_rolled_back(kubernetes: str, tmp_path: Path) -> None:
     require("etcdutl", "3.7")
     assert measured(tmp_path, "k8s-restore")["check"]["rolled_back_writes"] > 0
+
+
+def store_addresses() -> list[str]:
+    """Those of the API server that this test started."""
+    flag = "--etcd-servers=http://"
+    with suppress(psutil.Error):
+        arguments = [each for child in psutil.Process().children(recursive=True) for each in child.cmdline()]
+        return [each.removeprefix(flag) for each in arguments if each.startswith(flag)]
+    return []
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_the_check_finds_a_pod_that_was_deleted_behind_the_api_server(kubernetes: str, tmp_path: Path) -> None:
+    options = ("--set", "check=true", "--set", "store.pods_s=5", "--set", "store.duration_s=10")
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(run, tmp_path, "my.toml", "--target", "kubernetes", *options)
+        while not (addresses := store_addresses()):
+            assert not wait([running], timeout=0.5).done, running.result().stderr
+        while not (bound := [key for key, value, *_ in of_etcd(addresses, PODS) if node_of(value)]):
+            assert not wait([running], timeout=0.5).done, running.result().stderr
+        with closing(EtcdMaintenance(addresses, NOBODY, 30)) as store:
+            store.delete(bound[0])
+    done = running.result()
+    assert done.returncode == 4 and f"{bound[0]} vanished" in done.stderr, done.stderr
+    assert json.loads(done.stdout)["runs"][0]["check"]["lost_keys"] == 1
