@@ -4,6 +4,7 @@ import math
 from collections import deque
 from collections.abc import Callable
 
+from kvbench.artifact.schema import HEALTH_CHANGED
 from kvbench.config.application import ApplicationEvent
 from kvbench.config.workload import Workload
 from kvbench.faults.injector import Injector
@@ -20,7 +21,6 @@ from kvbench.run.request import PhaseView
 LOG_ENTRIES = 50
 HEADLINE_S = 3.0
 """A step that takes only a moment stays in the headline this long."""
-HEALTH_CHANGED = "health_changed"
 
 
 class Scene:

@@ -1,6 +1,7 @@
 """What happened during the runs: faults, marks and events of their own, and what the servers' counters tell."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -55,21 +56,21 @@ def _events(run: RunView) -> Iterator[tuple[float, float, str, str]]:
     }
     for event in run.artifact.events:
         kind, start = str(event["kind"]), float(run.at_s(event["t_ns"]))
-        if kind.startswith("phase_") or kind == schema.FAULT_FINISHED:
+        if kind.startswith("phase_") or kind in (schema.FAULT_FINISHED, schema.HEALTH_CHANGED):
             continue
         # A fault that nobody ended lasts as long as the run.
         end = ends.get(_fault(event), run.end_s) if kind == schema.FAULT_STARTED else start
         if end < 0 or start > run.end_s:
             continue
         ink = {schema.FAULT_STARTED: "alarm", schema.MARK: "text"}.get(kind, "")
-        yield max(0.0, start), min(end, run.end_s), _words(event), ink
+        yield max(0.0, start), min(end, run.end_s), _label(event), ink
 
 
 def _fault(event: Mapping[str, Any]) -> str:
     return str(event.get("fault", ""))
 
 
-def _words(event: Mapping[str, Any]) -> str:
+def _label(event: Mapping[str, Any]) -> str:
     """What an event says of itself, else its kind."""
     members = event.get("members")
     named = f"{', '.join(map(str, members))}: " if isinstance(members, list) else ""
@@ -82,12 +83,28 @@ def ticks_of(view: ReportView) -> tuple[Ticks, ...]:
     for target in view.targets:
         stalls = tuple(stall for run in target.runs for stall in _stalls(run))
         found += [Ticks(STALLS, target.place, stalls)] if stalls else []
+    for service in ("store", "application"):
+        for target in view.targets:
+            periods = tuple(period for run in target.runs for period in _unhealthy(run, service))
+            found += [Ticks(f"{service} not healthy", target.place, periods)] if periods else []
     for what, counters in COUNTED.items():
         for target in view.targets:
             moments = [moment for run in target.runs for moment in _grown(run, counters)]
             if moments:
                 found.append(Ticks(what, target.place, tuple((moment, moment) for moment in moments)))
     return tuple(found)
+
+
+def _unhealthy(run: RunView, service: str) -> Iterator[tuple[float, float]]:
+    """The periods in which the live view showed a service as not healthy."""
+    changes = [
+        (float(run.at_s(event["t_ns"])), event.get("healthy"))
+        for event in run.artifact.events
+        if event["kind"] == schema.HEALTH_CHANGED and event.get("service") == service
+    ]
+    for (start, is_healthy), (end, _) in pairwise([*changes, (run.end_s, None)]):
+        if is_healthy is False and end > 0 and start < run.end_s:
+            yield max(0.0, start), min(end, run.end_s)
 
 
 def _stalls(run: RunView) -> Iterator[tuple[float, float]]:

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from kvbench.report import svg
 from kvbench.report.axes import LINEAR, LOG, ODDS, TIME, Axis
 from kvbench.report.drawing import BOTH, INKS, folded, letter, text_width
-from kvbench.report.figure import Figure, Panel, Span
+from kvbench.report.figure import Figure, Panel, Span, Ticks
 from kvbench.report.layout import SPAN_ROWS_MAX, drawing_of, spread
 from kvbench.report.marks import STALLS, spans_of, ticks_of
 from kvbench.report.thinning import thinned, thinned_band
@@ -148,3 +148,14 @@ def test_every_fault_keeps_its_whole_label_and_labels_without_room_are_counted(w
     drawing = drawing_of(Figure("name", "title", "", (panel,)), width)
     assert all(fault.text in repr(drawing) for fault in faults) and "and 8 more without a label" in repr(drawing)
     assert all(left >= 0 and right <= width + 0.5 for left, right in results.extents(drawing.items))
+
+
+def test_changes_of_health_are_periods_below_the_chart(tmp_path: Path) -> None:
+    folder = results.write(tmp_path, kinds=("etcd",), seconds=4)
+    with (folder / "etcd-1" / "events.jsonl").open("a") as events:
+        for second, healthy in ((1, False), (3, True)):
+            t_ns = results.phase_results.START_NS + second * SECOND_NS
+            event = {"t_ns": t_ns, "kind": "health_changed", "service": "store", "healthy": healthy}
+            print(json.dumps(event), file=events)
+    view = open_results([folder])
+    assert spans_of(view) == () and ticks_of(view) == (Ticks("store not healthy", 0, ((1.0, 3.0),)),)
