@@ -88,7 +88,7 @@ def test_servers_list_as_json(capsys: pytest.CaptureFixture[str]) -> None:
         (["run", "put", "--target", "etcd", "--load-cpus", "9999"], "--load-cpus: no core 9999"),
         (["run", "put", "--target", "etcd?cpus=4000"], "--target etcd?cpus=4000: cpus=: no core 4000"),
         (["run", "put", "--target", "etcd", "--processes", "2"], "--processes is for --engine grpcio"),
-        (["run", "put", "--target", "etcd", "--engine", "grpcio", "--load-threads", "2"], "has --processes"),
+        (["run", "put", "--target", "etcd", "--engine", "grpcio", "--load-threads", "2"], "uses --processes"),
         (["run", "put", "--target", "zookeeper", "--engine", "grpcio"], "the grpcio engine supports etcd only"),
         (["run", "put", "--target", "etcd://h:1?user=u,password=a,s3cret"], "the password contains a comma"),
         (["run", "put-2m", "--target", "etcd://h:1"], 'keys.prefix ("k") has to end in /'),

@@ -270,6 +270,7 @@ def gate(**options: object) -> int:
 
     \b
     kvbench gate put --baseline 'etcd?version=3.6.16' --candidate 'etcd?version=3.7.3' --fail throughput:5%
+
     Exit codes: 0 passed, 1 regressed, 5 inconclusive; 2 bad configuration, 3 a side failed, 4 invalid run, 70 a bug in
     kvbench, 130 interrupted.
     """
@@ -305,6 +306,7 @@ def study(**options: object) -> int:
     \b
     kvbench study snapshot-cost
     kvbench study analysis/snapshot-cost/study.toml --dry-run
+
     Repeat the command to resume an interrupted or killed study. Finished runs are kept.
     """
     from kvbench.cli.studying import StudyOptions, study_command
@@ -340,6 +342,7 @@ def check(**options: object) -> int:
 
     \b
     kvbench check --repeat 10
+
     Exit codes: 0 nothing lost, 4 something lost or wrong, 3 a run failed, 5 undecided, 2 bad
     configuration, 130 interrupted.
     """
@@ -408,7 +411,8 @@ def servers_install(what: tuple[str, ...], available: bool) -> None:
 @kvbench.command(short_help="Measure kvbench's own speed limit.")
 @click.option("--protocol", "protocols", multiple=True, type=click.Choice(["etcd", "zookeeper"]),
               help="Measure only this protocol.  [default: all]")  # fmt: skip
-@click.option("--engine", type=click.Choice(["fast", "grpcio", "all"]), default="all", show_default=True)
+@click.option("--engine", type=click.Choice(["fast", "grpcio", "all"]), default="all", show_default=True,
+              help="Load engine to measure.")  # fmt: skip
 @click.option(
     "--seconds",
     type=click.FloatRange(0.5, 3600),

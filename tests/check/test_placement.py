@@ -60,8 +60,8 @@ def test_room_is_free_again_when_a_pod_is_deleted() -> None:
     ("written", "said"),
     [
         ([pod("1", "a"), pod("1", "c")], "bound to a, and then to c"),
-        ([pod("1", "a"), pod("2", "a"), pod("3", "a")], "request 1,200 of cpu, of 1,000"),
-        ([pod(str(number), "a", cpu="1m") for number in range(4)], "request 4 of pods, of 3"),
+        ([pod("1", "a"), pod("2", "a"), pod("3", "a")], "request 1,200 of cpu out of 1,000"),
+        ([pod(str(number), "a", cpu="1m") for number in range(4)], "request 4 of pods out of 3"),
         ([pod("1", "b")], "does not tolerate the taint k"),
         ([pod("1", "nowhere")], "which does not exist"),
         ([pod("1", "a", nodeSelector={"host": "c"})], "does not match the node's labels"),

@@ -47,7 +47,7 @@ def test_a_proof_reads_as_a_story() -> None:
         "",
         "    begun      ended      client  what",
         "    0.000000   0.000500   1       wrote A to key 4 (revision 2)",
-        "    0.001000   0.002000   2       replaced A by B in key 4 (revision 3)",
+        "    0.001000   0.002000   2       replaced A with B in key 4 (revision 3)",
         "    0.003000   0.004000   3       found A in key 4, written at revision 2 (revision 3)",
         "",
         "Times are seconds since the first operation began.",
