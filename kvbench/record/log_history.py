@@ -65,8 +65,8 @@ class _Interpreter:
         """For the keys that the log has written so far."""
         self._history = history
         self._position = 0
-        self._outdated: dict[bytes, int] = {}
-        """The highest mod revision that each key is known to have passed."""
+        self._outdated: dict[bytes, tuple[int, int]] = {}
+        """The mod revisions that each key's last two writes replaced. With two, a bogus one does no lasting harm."""
         self._sorted: list[bytes] = []
         self._unsorted: list[bytes] = []
         """Keys created since the last range delete, which are not in ``_sorted`` yet."""
@@ -116,9 +116,9 @@ class _Interpreter:
                 self._transaction(operation.request_txn)
         written = {write.key for write in self._history.writes[before:]}
         if failed is None:
-            self._outdated.update(
-                (each.key, each.mod_revision) for each in guards if each.key in written and each.mod_revision
-            )
+            for guard in guards:
+                if guard.key in written and guard.mod_revision:
+                    self._outdated[guard.key] = self._outdated.get(guard.key, (0, 0))[1], guard.mod_revision
         elif not written:
             self._add("conflict", failed.key, sum(len(each.request_put.value) for each in txn.success))
 
@@ -127,7 +127,8 @@ class _Interpreter:
         must_exist = _expected(guard) > 0
         if self.exists.get(guard.key, must_exist) != must_exist:
             return True
-        return 0 < guard.mod_revision <= self._outdated.get(guard.key, 0)
+        outdated = self._outdated.get(guard.key, (0, 0))
+        return guard.mod_revision > 0 and (guard.mod_revision in outdated or guard.mod_revision < min(outdated))
 
     def _put(self, verb: str, put: PutRequest) -> None:
         key, value = put.key, put.value

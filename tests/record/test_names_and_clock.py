@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from kvbench.load.recording import KEY, directories
 from kvbench.record.clock import LeaseClock
 from kvbench.record.names import Anonymiser, resource_prefix
+from kvbench.run.leftovers import _is_replayed
 from tests.record.sources import lease_value
 
 PARTS = st.sampled_from([b"", b"registry", b"pods", b"services", b"specs", b"acme", b"acme.io", b"0", b"\xff"])
@@ -20,6 +21,8 @@ def test_names_become_numbers_in_order_of_appearance() -> None:
         b"/registry/acme.io/pods/web": "registry/0000004/0002/001",
     }
     assert list(map(Anonymiser().key, expected)) == list(expected.values())
+    for real, anonymous in expected.items():
+        assert _is_replayed(anonymous) and not _is_replayed(real.decode()[1:])
 
 
 @given(st.lists(st.lists(PARTS, min_size=1, max_size=6).map(b"/".join), unique=True))
