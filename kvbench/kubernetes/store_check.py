@@ -11,7 +11,7 @@ from kvbench.kubernetes.listing import stored_pods
 from kvbench.maintenance.journal import Journal
 from kvbench.targets.kubernetes import LocalKubernetes
 
-NO_HISTORY = "which nodes pods had in between, because a restore discards history"
+NO_HISTORY = "intermediate bindings, because a restore discards history"
 
 
 class StoreCheck:

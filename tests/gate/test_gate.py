@@ -83,7 +83,7 @@ def test_one_replicate_is_too_few_and_names_stay_text(tmp_path: Path, capsys: py
     page = tmp_path / "page.md"
     assert gate("--baseline", folder, "--candidate", folder, *FAIL, "--markdown", page) == ExitCode.INCONCLUSIVE
     said = capsys.readouterr().out
-    assert "there is 1 pair" in said and "make 5 pairs or more" in said and "\x1b" not in said
+    assert "there is 1 pair" in said and "run 5 pairs or more" in said and "\x1b" not in said
     assert "\x1b" not in page.read_text() and "<b>" not in page.read_text()
     assert main(["compare", str(folder)]) == ExitCode.OK
     assert "\x1b" not in capsys.readouterr().out

@@ -139,9 +139,9 @@ def test_a_lost_compare_and_swap_is_no_failure() -> None:
 @pytest.mark.parametrize(
     ("limits", "rates", "remedy"),
     [
-        (("throughput:5%", "p99:5%"), [500, 700, 600, 800, 550, 750], "make 8 pairs or more"),
+        (("throughput:5%", "p99:5%"), [500, 700, 600, 800, 550, 750], "run 8 pairs or more"),
         (("throughput:5%",), [700, 1300, 800, 1200, 900, 1100], "allow a larger loss"),
-        (("throughput:5%",), [700, 1300], "make 6 pairs or more"),
+        (("throughput:5%",), [700, 1300], "run 6 pairs or more"),
         (("recovery:5%",), [1000] * 6, "remove recovery:5%"),
     ],
 )
