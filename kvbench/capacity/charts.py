@@ -13,7 +13,7 @@ QUESTION = "How large a Kubernetes cluster does the store carry?"
 TITLES = {"one object": "Slowest kind of write", "list": "An API server's first list", "pod start": "Pod start"}
 DASH = (5.0, 3.0)
 WIDTH, HEIGHT, MARGIN = 960.0, 540.0, 36.0
-NAMES_WIDTH, RANGE_WIDTH = 215.0, 250.0
+NAMES_WIDTH, RANGE_WIDTH = 205.0, 265.0
 ROW, PANEL_MIN = 52.0, 120.0
 
 
@@ -75,6 +75,9 @@ def _bar(search: Search, place: int, y: float, scale: float) -> list[Shape]:
     answer, ink, left = search.answer, series_ink(place), MARGIN + NAMES_WIDTH
     low, high = (scale * nodes * answer.has_verdict for nodes in (answer.low, answer.high or answer.low))
     label = text.size_range(answer) + (" (rough)" if answer.rough and answer.has_verdict else "")
+    note = text.cause(answer)
+    if answer.has_verdict and answer.evidence is not None:
+        note += f"; {text.cpu_shares(answer.evidence.cpu)}"
     names = folded(search.name, 14, NAMES_WIDTH - 30)
     names[1:] = [shortened(" ".join(names[1:]), 14, NAMES_WIDTH - 30)] if names[1:] else []
     return [
@@ -83,5 +86,5 @@ def _bar(search: Search, place: int, y: float, scale: float) -> list[Shape]:
         Box(left, y, high, 24, ink, 0.3),
         Box(left, y, low, 24, ink),
         Text(left + high + 8, y + 17, label, 14, ink, bold=True),
-        Text(left, y + 39, shortened(text.cause(answer), 11.5, WIDTH - MARGIN - left), 11.5),
+        Text(left, y + 39, shortened(note, 11, WIDTH - left), 11),
     ]

@@ -15,6 +15,8 @@ VOTES = 2
 DISTURBED_MAX = 3
 CONFIRMATIONS_MAX = 4
 MARGINAL_LOAD = 0.9
+BACK_OFF_MAX = 1.4
+"""One long stall says little about the size, so it lowers the next confirmation by at most this factor."""
 LIST_STEP_S = 35.0
 """Long enough to keep up the load throughout a list that just meets its limit."""
 OVERHEAD_S = 10.0
@@ -76,9 +78,9 @@ def bracket(steps: Sequence[Step]) -> tuple[int, int | None]:
 
 
 def rounded(nodes: float) -> int:
-    """Rounded down by less than 2 %, to a number that is easy to read."""
-    digits = len(str(int(nodes) // 5))
-    unit: int = 10 ** max(digits - 2, 0)
+    """Rounded down by at most 2 %, to a number that is easy to read."""
+    power: int = 10 ** (len(str(int(nodes / 50))) - 1)
+    unit = 5 * power if 5 * power <= nodes / 50 else power
     return max(int(nodes + 1e-6) // unit * unit, 1)
 
 
@@ -124,7 +126,8 @@ def _next_size(steps: Sequence[Step], procedure: Procedure) -> int:
         if is_at_ceiling(last, procedure):
             return 0
         # Lists take up to the square of the size. Overshooting is costly, because going back needs a new store.
-        growth = max(max(last.worst.load, GROWTH_MAX**-2) ** -0.5, 1 + procedure.resolution)
+        to_limit = max(last.worst.load, GROWTH_MAX**-2) ** -0.5
+        growth = min(max(to_limit + procedure.resolution / 2, 1 + procedure.resolution), GROWTH_MAX)
         return min(max(rounded(low * growth), low + 1), ceiling(last, procedure))
     if not low:
         return int(high / GROWTH_MAX)
@@ -139,9 +142,12 @@ def _size_to_confirm(steps: Sequence[Step], procedure: Procedure) -> int:
         attempts = sum(step.confirms and step.counts for step in steps)
         if last.passed or attempts >= CONFIRMATIONS_MAX or (last.counts and last.nodes == 1):
             return 0
-        return rounded(last.nodes / back_off ** (attempts + 0.5)) if last.counts else last.nodes
+        overshoot = min(math.sqrt(last.worst.load), BACK_OFF_MAX) if last.levels else 1.0
+        return rounded(last.nodes / max(back_off ** (attempts + 0.5), overshoot)) if last.counts else last.nodes
     low, _ = bracket(steps)
     own = [step for step in steps if step.nodes == low and step.counts]
+    if own and any(space.full_at_nodes < low for space in own[-1].space.values()):
+        return ceiling(own[-1], procedure)
     return rounded(low / back_off) if any(step.worst.load > MARGINAL_LOAD for step in own) else low
 
 
@@ -150,7 +156,7 @@ def _duration_s(steps: Sequence[Step], nodes: int, procedure: Procedure) -> floa
     last = steps[-1]
     listed = last.levels.get(LIST)
     expected_s = listed.load * listed.limit_s * (nodes / last.nodes) ** 1.5 if listed else 0.0
-    return max(procedure.step_s, min(round(1.2 * expected_s), LIST_STEP_S))
+    return max(procedure.step_s, min(round(1.3 * expected_s), LIST_STEP_S))
 
 
 def _fill_s(steps: Sequence[Step], nodes: int) -> float:

@@ -17,7 +17,7 @@ from kvbench.measure.machine import out_of_memory_kills
 from kvbench.run.request import Display
 from kvbench.targets.running import RunningTarget
 
-POLL_S, SAMPLE_S, PROGRESS_S = 0.25, 3.0, 30.0
+POLL_S, SAMPLE_S, JUDGE_S, PROGRESS_S = 0.25, 3.0, 10.0, 30.0
 STALL_S = 60.0
 """A fill that makes no progress for this long has failed."""
 
@@ -135,10 +135,10 @@ class Testbed:
                 self._space.sample()
             if report_s <= now_s and (phase.count or now_s < phase.duration_s):
                 report_s += PROGRESS_S
-                done = f"{completed:,} written" if phase.count else f"{now_s:.0f} of {phase.duration_s:.0f} s"
-                self._display.say(f"    {phase.name}: {done}")
+                done = f"{completed:,} objects written" if phase.count else f"{now_s:.0f} of {phase.duration_s:.0f} s"
+                self._display.say(f"    {done}")
             if judge_s <= now_s < phase.duration_s:
-                judge_s += MINUTE_S
+                judge_s += JUDGE_S
                 levels = levels_of(engine.levels.figures())
                 if not all(level.kept for level in levels.values()):
                     return levels

@@ -77,7 +77,7 @@ def cause(answer: Answer) -> str:
 def cpu_shares(cpu: Cpu) -> str:
     """Who used the machine."""
     store, client, others = (f"{100 * cores / cpu.cores:.0f} %" for cores in (cpu.store, cpu.client, cpu.others))
-    return f"the store used {store} of the CPU, the client {client} and other processes {others}"
+    return f"CPU use: store {store}, client {client}, others {others}"
 
 
 def sentence(search: Search) -> str:
@@ -129,7 +129,7 @@ def conditions(result: Result) -> str:
     return (
         f"{', '.join(traffic)}. All members and the client on one machine: {machine.get('cpu_model')},"
         f" {machine.get('cpus')} cores, {numbers.size(machine.get('memory_bytes'))}, {disks}."
-        f" kvbench {result.kvbench}, {result.started[:10]}."
+        f" kvbench {result.kvbench.partition('+')[0]}, {result.started[:10]}."
     )
 
 

@@ -1,5 +1,6 @@
 """A control plane whose cluster grows between phases, without listing the store again."""
 
+import time
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -10,6 +11,7 @@ from kvbench.config.pods import MEASURED, PodsWorkload
 from kvbench.config.pods_run import FILL, NODES, plan_of
 from kvbench.control.compacting import Compactor
 from kvbench.control.engine import ControlEngine
+from kvbench.control.plane.plane_records import SHARED_REVISION
 from kvbench.control.service_levels import START_LIMIT_S
 from kvbench.control.shares import Share, close_absent
 from kvbench.load.plan import Phase
@@ -17,6 +19,7 @@ from kvbench.ops.results import PhaseResult
 from kvbench.sched.objects import HOSTNAME, Node
 
 WARM_UP = "warm-up"
+CATCH_UP_S = 0.5
 FIRST_RESTART_NS = 500_000_000
 """The API server restarts at the beginning of a measurement, so that its lists run under load."""
 
@@ -88,7 +91,19 @@ class GrowingEngine(ControlEngine):
     def _new_compactor(self) -> Compactor:
         # A compactor whose interval is its whole duration compacts once, halfway through.
         span_s = 2 * self._compact_at_s
-        return Compactor(self.names, span_s, span_s, self._compactable, self.store.credentials)
+        return Compactor(self.names, span_s, span_s, self._revision_after_lists, self.store.credentials)
+
+    def _revision_after_lists(self) -> int:
+        """Wait for the lists, then return a revision that their new watches have had time to pass.
+
+        etcd blocks all writes while a compaction waits for a list. That is rare in a real cluster, but a short
+        measurement would provoke it every time.
+        """
+        while any(cache.is_alive() and cache.row["listing_ns"] for cache in self.caches):
+            time.sleep(CATCH_UP_S)
+        revision = int(self.shares[0].shared[SHARED_REVISION])
+        time.sleep(CATCH_UP_S)
+        return revision
 
     def _set_phase(self, share: Share, purpose: str) -> None:
         super()._set_phase(share, purpose)

@@ -83,3 +83,14 @@ def test_a_whole_search_on_a_real_store(tmp_path: Path, capsys: Capture, monkeyp
     # A stalled machine may break a service level first.
     assert answer["limit"] == "quota" or not all(step.passed for step in steps)
     assert {path.name for path in tmp_path.iterdir()} == {"capacity.json", "logs", "report"}
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_quota_that_runs_out_unexpectedly_is_the_limit(
+    tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(capacity_search, "fit_to_machine", lambda procedure, subject: procedure)
+    options = "--target raft?quota=4MiB --start-nodes 100 --max-nodes 100 --quick --budget 1s --out"
+    assert main(["capacity", *options.split(), str(tmp_path)]) == 0
+    assert "fewer than 100 nodes here (rough): the store's quota ran out" in capsys.readouterr().out

@@ -49,7 +49,7 @@ def test_a_single_failure_is_outvoted() -> None:
 
 def test_a_failed_confirmation_lowers_the_answer() -> None:
     answer = searched(lambda plan: store(5000 if plan.confirms else 7000)(plan)).answer
-    assert answer.low <= 5000 < answer.high < 7000 and not answer.rough
+    assert answer.low <= 5000 < answer.high <= 7000 and not answer.rough
 
 
 def test_failures_on_a_busy_machine_give_no_verdict() -> None:
