@@ -22,15 +22,15 @@ ACTIVITIES = {
     "POST pods": "creating pods",
     "POST pods/binding": "binding pods",
     "PATCH pods/status": "updating pod statuses",
-    "DELETE pods": "deleting pods",
     "GET pods": "reading pods",
+    "DELETE pods": "deleting pods",
     "POST events": "writing events",
     "PUT leases": "renewing node leases",
     "PATCH nodes/status": "updating node statuses",
     "pod start": "starting pods",
     **{f"LIST {name}": f"an API server's first list of {name}" for name in ("pods", "nodes", "leases")},
 }
-LEVELS = {"one object": "write", "list": "list", "pod start": "pod start"}
+LEVELS = {"one object": "request", "list": "list", "pod start": "pod start"}
 STEP_COLUMNS = (
     "nodes", "held", *(f"{name} p99" for name in LEVELS.values()), "store cores", "client cores", "other cores",
     "database", "result",
@@ -105,7 +105,9 @@ def pairs(result: Result) -> Iterator[tuple[Search, Search, Ratio]]:
 
 def comparison(baseline: Search, search: Search, ratio: Ratio) -> str:
     """A difference is claimed only if the two ranges do not overlap."""
-    subject = f"On {baseline.name}, {search.change}" if search.change else f"Against {baseline.name}, {search.name}"
+    subject = (
+        f"On {baseline.name}, {search.change}" if search.change else f"Compared with {baseline.name}, {search.name}"
+    )
     if ratio.least is not None and ratio.least >= 1 and ratio.estimate > 1:
         helps = " helps: it" if search.change else ""
         return f"{subject}{helps} carries {ratio.estimate:.2f} times the nodes (at least {ratio.least:.2f})."

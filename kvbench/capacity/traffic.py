@@ -15,7 +15,7 @@ HISTORY_S = COMPACT_S + 10
 PODS_PER_NODE_MAX = 110
 SETTINGS = (
     "store.lease_s", "store.node_status_s", "store.node_bytes", "store.object_bytes", "store.pods_s", "store.reports",
-    "store.events", "store.reads", "store.list_page", "store.restart_s", "store.connections",
+    "store.events", "store.reads", "store.reads", "store.list_page", "store.restart_s", "store.connections",
 )  # fmt: skip
 """The keys that users may change. The search controls all others."""
 

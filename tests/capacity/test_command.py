@@ -47,7 +47,7 @@ def test_gate_judges_the_ranges(limit: int, allowed: str, code: int, tmp_path: P
 def test_compare_and_report_need_only_the_stored_file(tmp_path: Path, capsys: Capture) -> None:
     folders = stored(tmp_path / "a", 7000), stored(tmp_path / "b", 3500, "<b>new")
     assert main(["compare", *folders]) == 0
-    assert "Against etcd, <b>new costs " in capsys.readouterr().out
+    assert "Compared with etcd, <b>new costs " in capsys.readouterr().out
     assert main(["report", *folders, "--out", str(tmp_path)]) == 0
     for name in ("report.html", "capacity.svg"):
         assert "&lt;b&gt;new" in (content := (tmp_path / name).read_text()) and "<b>new" not in content
