@@ -10,6 +10,8 @@ from kvbench.compare.metrics import Run
 
 NUMBER = re.compile(r"(?<![\w.,])\d+(?:,\d{3})*(?:\.\d+)?(?![.,]?\w)")
 """A number that stands alone: not those in p99, m1, 3.7.3 or an address."""
+SIDES_NAMED_MAX = 8
+"""A warning that applies to more sides than this gives a count instead of their names."""
 
 
 @dataclass
@@ -60,7 +62,8 @@ def where(warning: SharedWarning, comparison: Comparison, names: Sequence[str] =
     ``names``: what the comparison's sides are called, if not by their own names.
     """
     called = dict(zip((side.key for side in comparison.sides), names, strict=True)) if names else {}
-    if len(warning.runs) == sum(len(side.runs) for side in comparison.sides) > 1:
+    total = sum(len(side.runs) for side in comparison.sides)
+    if len(warning.runs) == total > 1:
         return f"all {len(warning.runs)} results"
     parts = []
     for side in comparison.sides:
@@ -75,7 +78,7 @@ def where(warning: SharedWarning, comparison: Comparison, names: Sequence[str] =
             number = int(having[0]["repeat"]) % REPEATS_MAX
             repeat = f", run {number}" if len({run["repeat"] for run in side.runs}) > 1 else ""
             parts.append(f"{name}, {having[0]['phase']}{repeat}")
-    return "; ".join(parts)
+    return "; ".join(parts) if len(parts) <= SIDES_NAMED_MAX else f"{len(warning.runs)} of {total} results"
 
 
 def warning_lines(comparison: Comparison) -> list[str]:

@@ -52,3 +52,9 @@ def test_who_has_a_warning_is_told_as_short_as_can_be() -> None:
         "etcd (1.2.3); raft (1.2.3) (2 of 3 results); zookeeper (1.2.3), measure, run 2"
     )
     assert where(warning, comparison, ("a", "b", "c")) == "a; b (2 of 3 results); c, measure, run 2"
+
+
+def test_a_long_list_of_sides_becomes_a_count() -> None:
+    runs = [entry(f"etcd?name=v{side}", 1, 9.0, warnings=["steal"] if side else []) for side in range(10)]
+    comparison = of_summary({"runs": runs})
+    assert [where(each, comparison) for each in warnings_of(comparison)] == ["9 of 10 results"]
