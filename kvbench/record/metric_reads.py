@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kvbench.config.source import ConfigError
 from kvbench.record.read_sources import Resources, read_lines
-from kvbench.record.traffic import Request, Traffic, check_size
+from kvbench.record.traffic import DELETES, STORES, Request, Traffic, check_size
 
 SAMPLE = re.compile(r"(grpc_server_handled_total|etcd_request_duration_seconds_count)\{(.*)\} (\d+\.?\d*(?:e\+\d\d)?)")
 LABEL = re.compile(r'(\w+)="([^"]*)"')
@@ -32,18 +32,30 @@ def metric_reads(paths: Sequence[Path], traffic: Traffic) -> list[Request]:
     writes = sum(count for (verb, _, _), count in counts.items() if verb == "write")
     if not writes:
         raise ConfigError(f"{shown}: the counters show no writes to compare reads with: scrape a server that has some")
-    written = [request.key for request in traffic.requests if request.verb != "compact"]
-    scale = len(written) / writes
+    scale = sum(request.verb != "compact" for request in traffic.requests) / writes
     check_size(round(scale * counts.total()))
-    resources, chance, reads = Resources(traffic), random.Random(0), []
+    resources, lifetimes, chance, reads = Resources(traffic), _lifetimes(traffic), random.Random(0), []
     for (verb, group, resource), count in counts.items():
-        prefix = resources.prefix(group, resource)
-        if verb == "write" or (resource and prefix is None):
-            continue
-        keys = written if prefix is None else [prefix] if verb == "list" else resources.keys[prefix]
-        for key in chance.choices(keys, k=round(count * scale)):
-            reads.append(Request(chance.random() * traffic.duration_s, verb, key, 0, LIST_PAGE * (verb == "list")))
+        prefix, wanted = resources.prefix(group, resource) if resource else b"", round(count * scale)
+        if verb == "list" and prefix:
+            reads += [Request(chance.uniform(0, traffic.duration_s), verb, prefix, 0, LIST_PAGE) for _ in range(wanted)]
+        elif verb == "get" and prefix is not None:
+            spans = [span for span in lifetimes if span[0].startswith(prefix)] or [(prefix, 0.0, traffic.duration_s)]
+            for key, start_s, end_s in chance.choices(spans, [end - start for _, start, end in spans], k=wanted):
+                reads.append(Request(chance.uniform(start_s, end_s), verb, key))
     return reads
+
+
+def _lifetimes(traffic: Traffic) -> list[tuple[bytes, float, float]]:
+    """From when to when each key exists."""
+    created, spans = dict.fromkeys(traffic.initial, 0.0), []
+    for request in traffic.requests:
+        if request.verb in STORES:
+            created.setdefault(request.key, request.at)
+        elif request.verb in DELETES and request.key in created:
+            spans.append((request.key, created.pop(request.key), request.at))
+    spans += [(key, start_s, traffic.duration_s) for key, start_s in created.items()]
+    return [(key, start_s, end_s) for key, start_s, end_s in spans if start_s < end_s]
 
 
 def _counts(path: Path) -> Counter[tuple[str, str, str]]:

@@ -3,7 +3,6 @@
 import gzip
 import io
 import zlib
-from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -28,16 +27,13 @@ def read_lines(path: Path) -> Iterator[str]:
 
 
 class Resources:
-    """The keys of recorded traffic by resource."""
+    """The key prefixes of the resources in recorded traffic."""
 
     def __init__(self, traffic: Traffic) -> None:
-        self.keys: defaultdict[bytes, list[bytes]] = defaultdict(list)
-        """By prefix."""
-        for key in dict.fromkeys([*traffic.initial, *(request.key for request in traffic.requests)]):
-            self.keys[resource_prefix(key)].append(key)
+        keys = {*traffic.initial, *(request.key for request in traffic.requests)}
         self._prefixes = {
             prefix.decode("latin-1").strip("/").partition("/")[2]: prefix
-            for prefix in self.keys
+            for prefix in sorted(set(map(resource_prefix, keys)))
             if is_kubernetes_key(prefix)
         }
 

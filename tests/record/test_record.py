@@ -68,6 +68,8 @@ def test_metrics_add_reads_in_proportion(sources: Path, tmp_path: Path) -> None:
     (tmp_path / "windows.txt").write_text((sources / "second.txt").read_text(), "utf-16", newline="\r\n")
     metrics = "--metrics", sources / "first.txt", "--metrics", tmp_path / "windows.txt"
     assert record(tmp_path, "--wal", sources / "data", *metrics)["requests"] == sum(IN_LOG.values()) + 9
+    for _, verbs in read_recording(tmp_path / "recorded.parquet").rows.groupby("key", observed=True)["verb"]:
+        assert not re.search("^get|(delete|remove) get", " ".join(verbs))
 
 
 def audit_line(second: int, verb: str, query: str = "", **target: str) -> str:
