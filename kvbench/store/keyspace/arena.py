@@ -12,6 +12,7 @@ from kvbench.jit.records import Buffer
 from kvbench.rt.bits import bit_length
 from kvbench.rt.buffer import load_le32, store_le32
 from kvbench.store.keyspace.keyspace_records import CLASSES, SMALL_UNITS, UNIT_BYTES, Space
+from kvbench.store.keyspace.layout import prefetch_record
 
 
 @kernel
@@ -51,6 +52,8 @@ def _allocate(space: Space, area: Buffer, size: int, is_far: bool) -> int:
     reference = int(space["free"][kind])
     if reference != 0:
         space["free"][kind] = load_le32(area, reference * UNIT_BYTES)
+        # The next record of this size is usually needed by the next put, and is not in the cache.
+        prefetch_record(area, int(space["free"][kind]), size)
         space["free_units"] -= units
         if units >= space["large_units"]:
             space["room_units"] -= units
@@ -63,9 +66,11 @@ def _allocate(space: Space, area: Buffer, size: int, is_far: bool) -> int:
             if is_far:
                 space["end"] -= units
                 reference = int(space["end"])
+                prefetch_record(area, reference - 2 * units, size)
             else:
                 reference = int(space["top"])
                 space["top"] += units
+                prefetch_record(area, reference + 2 * units, size)
     space["used_units"] += units
     return reference
 

@@ -175,6 +175,7 @@ def end_entry(store: Store) -> None:
         state["revision"] += 1
         state["changes"] = 0
     state["now"] = state["revision"]
+    state["leaf_hint"] = 0
     count_bytes(store)
 
 

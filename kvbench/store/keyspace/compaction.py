@@ -18,6 +18,7 @@ from kvbench.store.keyspace.layout import (
     key_of,
     mod_of,
     newest_of,
+    prefetch_head,
     previous_of,
     record_bytes,
 )
@@ -71,6 +72,7 @@ def compact_some(store: Store, records: int) -> int:
     for _ in range(records):
         number = int(state["first"])
         if number < state["end"] and mod_of(arena, history.change_at(store, number)) < floor:
+            prefetch_head(arena, previous_of(arena, history.read_ahead(store, number)))
             version = history.change_at(store, number)
             state["dropped_revision"] = mod_of(arena, version)
             history.drop_first(store)

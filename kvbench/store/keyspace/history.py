@@ -7,11 +7,12 @@ from kvbench.jit import kernel
 from kvbench.rt.buffer import load_le32, store_le32
 from kvbench.store.keyspace.arena import allocate, release
 from kvbench.store.keyspace.keyspace_records import HISTORY_BLOCK_ENTRIES, OUT_OF_MEMORY, UNIT_BYTES, Store
-from kvbench.store.keyspace.layout import mod_of, reference_at
+from kvbench.store.keyspace.layout import mod_of, prefetch_head, reference_at
 
 BLOCK_BYTES = HISTORY_BLOCK_ENTRIES * UNIT_BYTES
 BLOCK_BITS = 10
 WITHIN = HISTORY_BLOCK_ENTRIES - 1
+AHEAD = 8
 
 
 @kernel
@@ -35,6 +36,17 @@ def change_at(store: Store, number: int) -> int:
     """The version that change ``number`` (first <= number < end) made."""
     block = reference_at(store.history, (number >> BLOCK_BITS) & len(store.history) - 1)
     return load_le32(store.arena, (block + (number & WITHIN)) * UNIT_BYTES)
+
+
+@kernel
+def read_ahead(store: Store, number: int) -> int:
+    """For a scan that is at change ``number``: prefetch a later version, and return one that was prefetched earlier.
+
+    The caller prefetches what that one refers to. Once freed records are reused, versions are scattered over the arena.
+    """
+    last = int(store.state[0]["end"]) - 1
+    prefetch_head(store.arena, change_at(store, min(number + 2 * AHEAD, last)))
+    return change_at(store, min(number + AHEAD, last))
 
 
 @kernel

@@ -56,6 +56,8 @@ TXN_DEPTH_MAX = 130
 WALK_MAX = 1 << 22
 """Keys that a transaction's ranges may go through before the last one: nobody is served meanwhile."""
 HISTORY_BLOCK_ENTRIES = 1024
+LOOKUPS = 32
+"""Log entries whose keys are looked up together."""
 BUCKETS_MIN = 64
 LEAF_UNITS = 64
 ROOT_AT, ROOT_UNITS = 16, LEAF_UNITS
@@ -89,6 +91,20 @@ class Lease(TypedDict):
     first: Int64  # reference of the first ATTACHMENT
     next: Int64  # slot: next in its bucket, or next free one
     bucket: Int64  # 1 + slot: first of this bucket (which has nothing to do with this lease), 0: none
+
+
+class Lookup(TypedDict):
+    """The search for the key of a log entry that is about to be applied: see ``ahead``."""
+
+    stage: Int64
+    key_at: Int64
+    key_bytes: Int64
+    hash: Int64
+    record: Int64  # reference of the key or tree node that the next step reads
+    level: Int64  # of that node, 0: a leaf
+    low: Int64  # the words of that node that are still to be searched
+    high: Int64
+    leaf: Int64  # the result: where the key belongs if it is new, else 0
 
 
 class Query(TypedDict):
@@ -273,10 +289,10 @@ class StoreState(TypedDict):
     level_buckets: Int64  # a power of two: buckets at the beginning of this round of splits
     split: Int64  # next bucket to split
     entries: Int64  # key records, of deleted keys too
-    ahead: Int64  # hash of the next entry's key, 0: not known
     # Tree of keys.
     root: Int64
     height: Int64  # levels of inner nodes
+    leaf_hint: Int64  # the leaf that a new key of the current entry probably belongs in, 0: unknown
     # History: changes by number, in order of revision.
     first: Int64
     end: Int64
@@ -382,6 +398,8 @@ class Store(NamedTuple):
     """The table of the snapshot that is being written or loaded."""
     query: Table[Query]
     """One row"""
+    lookups: Table[Lookup]
+    """LOOKUPS rows"""
     ops: Table[TxnOp]
     """The transaction at hand."""
     found: npt.NDArray[np.uint32]
@@ -438,6 +456,7 @@ def new_store(
         auth=reserve(np.uint8, AUTH_BYTES_MAX),
         auth_copy=reserve(np.uint8, AUTH_BYTES_MAX),
         query=new_table(Query, 1),
+        lookups=new_table(Lookup, LOOKUPS),
         ops=reserve_table(TxnOp, operations_max),
         found=reserve(np.uint32, 2 * max(keys_max, arena_bytes // KEY_BYTES_MIN)),
     )

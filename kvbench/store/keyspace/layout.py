@@ -1,7 +1,7 @@
 """Binary layout of key records and version records in the arena, and accessors for their fields.
 
-A *key*: newest version u32; next key of its bucket u32; u16 with the length in 14 bits (LONG_KEY: a u32 with it
-follows) and whether the newest version is a deletion; then the key's bytes.
+A *key*: newest version u32; next key of its bucket u32; u16 with the length in 14 bits and whether the newest
+version is a deletion; 16 bits of the key's hash; length u32 of a key of LONG_KEY bytes or more; then the key's bytes.
 
 A *version*: key u32; 8 bytes that hold the mod revision (48 bits) above a u16 of flags and the value's length in 11
 bits; then, each only if its flag says so: the previous version u32 (0 once compaction took it); create revision and
@@ -16,11 +16,11 @@ import numpy.typing as npt
 
 from kvbench.jit import kernel
 from kvbench.jit.records import Buffer
-from kvbench.rt.buffer import compare, equal, load_le32, load_le64, store_le32, store_le64
+from kvbench.rt.buffer import compare, equal, load_le32, load_le64, prefetch, store_le32, store_le64
 
 LONG_KEY = 0x3FFF
 DELETED = 0x4000
-KEY_HEAD_BYTES = 10
+KEY_HEAD_BYTES = 12
 
 LONG_VALUE = 0x7FF
 PREVIOUS, COUNTED, LEASED, TOMBSTONE, LONG = 0x800, 0x1000, 0x2000, 0x4000, 0x8000
@@ -33,6 +33,10 @@ ONE_KEY, UP_TO, FROM = 0, 1, 2
 
 ATTACHMENT_BYTES = 12
 
+CACHE_LINE_BYTES = 64
+PREFETCH_BYTES_MAX = 640
+"""Beyond this, the CPU's own prefetcher has noticed the sequential access."""
+
 
 @kernel
 def reference_at(references: npt.NDArray[np.uint32], position: int) -> int:
@@ -44,6 +48,21 @@ def reference_at(references: npt.NDArray[np.uint32], position: int) -> int:
 def load_le16(array: Buffer, at: int) -> int:
     """Little-endian uint16 as int64."""
     return np.int64(array[at]) | np.int64(array[at + 1]) << 8  # type: ignore[return-value]
+
+
+@kernel
+def prefetch_head(arena: Buffer, reference: int) -> None:
+    """Prefetch the first 48 bytes of a record, which may span two cache lines."""
+    prefetch(arena, reference * 4)
+    prefetch(arena, reference * 4 + 47)
+
+
+@kernel
+def prefetch_record(arena: Buffer, reference: int, size: int) -> None:
+    """Prefetch a record of ``size`` bytes. Any reference is safe to pass."""
+    at = reference * 4
+    for line in range(at & -CACHE_LINE_BYTES, at + min(size, PREFETCH_BYTES_MAX), CACHE_LINE_BYTES):
+        prefetch(arena, line)
 
 
 # -- keys -------------------------------------------------------------------------------------------------------------

@@ -29,11 +29,15 @@ from kvbench.store.keyspace.layout import (
     key_at,
     key_bytes,
     key_of,
+    key_record_bytes,
     lease_of,
     mod_of,
     newest_of,
     number_of,
+    prefetch_head,
+    prefetch_record,
     previous_of,
+    record_bytes,
     value_at,
     value_bytes,
 )
@@ -206,6 +210,7 @@ def _write_keys(store: Store, out: Buffer, to: int, limit: int) -> int:
             if leaf == 0:
                 _next_phase(state, CHANGES)
                 return to
+            _prefetch_leaf(arena, leaf)
             continue
         key = tree.word(arena, leaf, tree.HEAD + place)
         begun = int(state["snapshot_version"])
@@ -227,6 +232,18 @@ def _write_keys(store: Store, out: Buffer, to: int, limit: int) -> int:
 
 
 @kernel
+def _prefetch_leaf(arena: Buffer, leaf: int) -> None:
+    """Prefetch a leaf's keys and the two newest versions of each, in passes so that the cache misses overlap."""
+    end = tree.HEAD + tree.word(arena, leaf, 0)
+    for place in range(tree.HEAD, end):
+        prefetch_head(arena, tree.word(arena, leaf, place))
+    for place in range(tree.HEAD, end):
+        prefetch_head(arena, newest_of(arena, tree.word(arena, leaf, place)))
+    for place in range(tree.HEAD, end):
+        prefetch_head(arena, previous_of(arena, newest_of(arena, tree.word(arena, leaf, place))))
+
+
+@kernel
 def next_place(store: Store, key: int, itself: bool) -> tuple[int, int]:
     """Leaf and position of a key itself or of the one behind it; of the first one when ``key`` is 0."""
     if key == 0:
@@ -244,8 +261,12 @@ def _write_change(store: Store, out: Buffer, to: int) -> int:
         _next_phase(state, LAST)
         return to
     state["snapshot_next"] = number + 1
-    version = history.change_at(store, number)
-    return _write_version(store, out, to, DELETION if is_tombstone(store.arena, version) else CHANGE, version)
+    arena = store.arena
+    version, later = history.change_at(store, number), history.read_ahead(store, number)
+    prefetch_record(arena, later, record_bytes(arena, later))
+    # The later key's length is not in the cache yet; this key's length is a good guess.
+    prefetch_record(arena, key_of(arena, later), key_record_bytes(key_bytes(arena, key_of(arena, version))))
+    return _write_version(store, out, to, DELETION if is_tombstone(arena, version) else CHANGE, version)
 
 
 @kernel

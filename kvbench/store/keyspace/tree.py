@@ -109,11 +109,24 @@ def first_leaf(store: Store) -> int:
 
 
 @kernel
+def _hinted_place(arena: Buffer, leaf: int, key: int) -> int:
+    """A new key's position in ``leaf`` if the leaf has room and its own keys prove that it belongs there; else 0."""
+    if leaf == 0 or word(arena, leaf, 0) == LEAF_KEYS:
+        return 0
+    count = word(arena, leaf, 0)
+    place, _, _ = _position(arena, leaf, HEAD, HEAD + count, arena, key_at(arena, key), key_bytes(arena, key), 1, 0, 0)
+    return place if place < count or word(arena, leaf, 1) == 0 else 0
+
+
+@kernel
 def insert(store: Store, key: int) -> int:
     """Add a key that is not there. Returns 0 or OUT_OF_MEMORY."""
     state, arena = store.state[0], store.arena
-    leaf = descend(store, arena, key_at(arena, key), key_bytes(arena, key))
-    place = int(state["path"][POSITIONS + state["height"]])
+    leaf = int(state["leaf_hint"])
+    place = _hinted_place(arena, leaf, key)
+    if place == 0:
+        leaf = descend(store, arena, key_at(arena, key), key_bytes(arena, key))
+        place = int(state["path"][POSITIONS + state["height"]])
     count = word(arena, leaf, 0)
     if count < LEAF_KEYS:
         _move(arena, leaf, HEAD + place + 1, leaf, HEAD + place, count - place)

@@ -7,7 +7,7 @@ from kvbench.store.keyspace import ahead
 from kvbench.store.keyspace.apply import apply
 from kvbench.store.keyspace.changes import is_short
 from kvbench.store.keyspace.compaction import is_behind
-from kvbench.store.keyspace.keyspace_records import OUT_OF_MEMORY
+from kvbench.store.keyspace.keyspace_records import LOOKUPS, OUT_OF_MEMORY
 from kvbench.store.log import append as log_append
 from kvbench.store.log.log_records import NOT_IN_MEMORY, RECORD_BYTES
 from kvbench.store.log.record_format import payload_bytes, record_size
@@ -25,18 +25,21 @@ SEGMENT_FILE = int(File.SEGMENT)
 
 
 @kernel
-def look_ahead(member: MemberState, buf: Buffer, at: int, size: int) -> None:
-    """Have the store prepare for the next entry but one, if ``buf`` holds it as a segment does.
+def look_ahead(member: MemberState, buf: Buffer, at: int, size: int, entries: int) -> int:
+    """Look up the keys of up to ``entries`` entries, from the one of ``size`` bytes at ``at``. Returns how many.
 
-    There it is behind the next one, and that is behind the one of ``size`` bytes at ``at``.
+    This assumes that they follow each other in ``buf`` as in a segment. Where they do not, only time is lost.
     """
-    for _ in range(2):
+    count = 0
+    while count < min(entries, LOOKUPS) and size <= len(buf) - at:
+        ahead.begin_lookup(member.store, count, buf, at, at + size)
+        count += 1
         at += record_size(size)
         if at > len(buf):
-            return
+            break
         size = payload_bytes(buf, at - RECORD_BYTES)
-    if size <= len(buf) - at:
-        ahead.look_ahead(member.store, buf, at, at + size)
+    ahead.finish_lookups(member.store, count, buf)
+    return count
 
 
 @kernel
@@ -77,6 +80,7 @@ def apply_some(member: MemberState, now: int) -> int:
     state = member.state[0]
     log = member.log.state[0]
     left = int(state["apply_bytes_max"])
+    used = looked_up = 0  # Lookups do not outlive this call: compaction may free the leaves that they name.
     while state["applied"] < member.raft.state[0]["commit"] and state["failed"] == 0:
         if left <= 0 or int(state["reply_end"]) + ANSWER_BYTES_MIN > len(member.reply_bytes):
             return 1
@@ -85,18 +89,19 @@ def apply_some(member: MemberState, now: int) -> int:
         index = int(state["applied"]) + 1
         found = log_append.payload_of(member.log, index)
         if found == 0:
-            at, size = int(log["found_at"]), int(log["found_bytes"])
-            look_ahead(member, member.log.ring, at, size)
-            apply_entry(member, now, index, member.log.ring, at, size)
+            buf, at, size = member.log.ring, int(log["found_at"]), int(log["found_bytes"])
         elif found == NOT_IN_MEMORY:
             if next_entry(member, index) == 0:
                 return 0
-            at, size = int(log["record_at"]), int(log["record_bytes"])
-            look_ahead(member, member.reading, at, size)
-            apply_entry(member, now, index, member.reading, at, size)
+            buf, at, size = member.reading, int(log["record_at"]), int(log["record_bytes"])
         else:
             fail(member, LOG_DAMAGED, SEGMENT_FILE, 0, index, 0)
             return 0
+        if used == looked_up:
+            used, looked_up = 0, look_ahead(member, buf, at, size, int(member.raft.state[0]["commit"]) - index + 1)
+        member.store.state[0]["leaf_hint"] = member.store.lookups[used]["leaf"]
+        used += 1
+        apply_entry(member, now, index, buf, at, size)
         left -= size + 64
     log_append.release(member.log, int(state["applied"]))
     return_lost(member, core.term_of(member.raft, int(state["applied"])))

@@ -22,7 +22,9 @@ from kvbench.admin.addresses import join_address
 from kvbench.grpc_server.grpc_records import Connections, new_connections
 from kvbench.jit import compile_for
 from kvbench.jit.ahead import STORE, compile_ahead
+from kvbench.ops.entries import PREFIX_BYTES
 from kvbench.store.log.identity import Identity as LogIdentity
+from kvbench.store.log.log_records import ALIGNMENT
 from kvbench.store.member.codes import MemberError
 from kvbench.store.member.member_records import CommandKind, DiskBuffer, File
 from kvbench.store.member.recovery import recover
@@ -39,6 +41,7 @@ from kvbench.store.server.listener import listen, numbers_of, stop_listening
 from kvbench.store.server.loop import run
 from kvbench.store.server.metrics import Sources
 from kvbench.store.server.notices import LOOK_S, Notices, say
+from kvbench.store.server.prefault import Prefaulter
 from kvbench.store.server.python_calls import PythonCalls
 from kvbench.store.server.python_channel import PythonChannel
 from kvbench.store.server.python_ring import PythonRing, close_python_ring, new_python_ring
@@ -88,6 +91,8 @@ DESCRIPTORS_SPARE = 128
 MEMBER_PLACES = 16
 """Connections kept free for other members, however many clients there are: several, since whoever takes one may say
 nothing for a while."""
+SINGLE_UNCOMMITTED_BYTES = 5 << 20
+"""Log that a single member lets wait for the disk; further requests wait in the server's queue."""
 STOP_PATIENCE_S = 4.0
 READY_POLL_S = 0.01
 SYNC_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
@@ -129,6 +134,7 @@ class Member:
             len(store.watchers),
             len(store.streams),
         )
+        self._prefaulter = Prefaulter(store)
         self._contexts = install_contexts(settings, self.server)
         self.channel = PythonChannel(self.ring)
         self.round_trips = RoundTrips(self.server.ways)
@@ -161,6 +167,7 @@ class Member:
     def start(self) -> None:
         """Start disk and loop."""
         self.disk.start()
+        self._prefaulter.start()
         self._thread.start()
         self.auth.start(self._root_password)
 
@@ -200,6 +207,7 @@ class Member:
         self.channel.command(0, 0, 0)
         if self._thread.ident is not None:
             self._thread.join()
+        self._prefaulter.stop()
         self.calls.close()
         self.auth.close()
         self.update_format()
@@ -217,7 +225,7 @@ def sync_durations(queue: DiskQueue) -> Durations:
 
 def member_config(settings: MemberSettings, identity: Identity) -> MemberConfig:
     """The member's configuration."""
-    return MemberConfig(
+    config = MemberConfig(
         member=identity.position,
         members=len(identity.members),
         cluster_id=identity.cluster_id,
@@ -232,6 +240,19 @@ def member_config(settings: MemberSettings, identity: Identity) -> MemberConfig:
         request_bytes_max=settings.request_bytes_max,
         message_bytes_max=settings.message_bytes_max,
         syncs_out_max=settings.syncs_out_max,
+    )
+    if config.members > 1:
+        return config
+    # Without followers to serve, the ring only has to hold what waits for the disk. That saves 27 MB.
+    payload_bytes = PREFIX_BYTES + config.request_bytes_max
+    uncommitted = max(SINGLE_UNCOMMITTED_BYTES, payload_bytes)
+    ring_bytes = uncommitted + 2 * payload_bytes
+    return replace(
+        config,
+        uncommitted_bytes_max=uncommitted,
+        ring_bytes=ring_bytes + -ring_bytes % ALIGNMENT,
+        flight_bytes=config.ring_bytes,
+        entries=2 * config.pending,
     )
 
 
@@ -355,9 +376,9 @@ def attend(member: Member, signals: Signals, port: int) -> int:
         notices.look()
         member.round_trips.look()
         if not is_announced and member.is_ready:
+            give_back_file_pages()  # First, or a sample taken at "ready" would count 60 MB of library pages.
             announce(settings, port)
             is_announced = True
-            give_back_file_pages()
         if member.has_ended:
             return report_end(member)
         if settings.life_fd in ready and not os.read(settings.life_fd, 1):

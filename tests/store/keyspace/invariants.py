@@ -65,6 +65,7 @@ class Walk:
     def check_table(self, keys: list[int]) -> None:
         buckets = int(self.state["level_buckets"] + self.state["split"])
         assert buckets >= BUCKETS_MIN
+        assert not self.store.arena[:8].any(), "reference 0 has no next key"
         found = []
         for bucket in range(buckets):
             key = int(self.store.buckets[bucket])

@@ -111,7 +111,7 @@ def test_why_a_write_was_late_is_guessed_as_in_etcd(
     assert pending.why_late(node, 12 * second) == reason
 
 
-def test_the_entry_looked_at_ahead_is_the_next_but_one() -> None:
+def test_the_following_entries_are_looked_up_together() -> None:
     core = member()
     log_append.begin(core.log)
     keys = [b"k" * size for size in (1, 40, 7, 300, 2)]
@@ -123,9 +123,7 @@ def test_the_entry_looked_at_ahead_is_the_next_but_one() -> None:
     for index in range(1, len(keys) + 1):
         assert log_append.payload_of(core.log, index) == 0
         log = core.log.state[0]
-        look_ahead(core, core.log.ring, int(log["found_at"]), int(log["found_bytes"]))
-        code = 0
-        if index + 2 <= len(keys):
-            name = np.frombuffer(keys[index + 1], np.uint8)
-            code = key_hash.hash_key(core.store, name, 0, len(name))
-        assert core.store.state[0]["ahead"] == code
+        rest = [np.frombuffer(key, np.uint8).copy() for key in keys[index - 1 :]]
+        assert look_ahead(core, core.log.ring, int(log["found_at"]), int(log["found_bytes"]), len(rest)) == len(rest)
+        hashes = [key_hash.hash_key(core.store, name, 0, len(name)) for name in rest]
+        assert core.store.lookups["hash"][: len(rest)].tolist() == hashes
