@@ -50,6 +50,8 @@ OPERATIONS_TOTAL = 1 << 12
 limits each list by itself, so that three levels would allow a hundred thousand."""
 IGNORE_VALUE = 5
 """Field of PutRequest."""
+IS_SERIALIZABLE = 7
+"""Field of RangeRequest."""
 PAIRS_MAX = 1 << 22
 """A transaction with more pairs of a put and a delete counts as one of too many operations."""
 COMPACT_NUMBERS = 1 << 1 | 1 << 2
@@ -66,15 +68,23 @@ def check(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
     if method == etcd_methods.DELETE_RANGE:
         return _check_delete(fields, buf, at, end)
     if method == etcd_methods.TXN:
-        count = flatten(store, buf, at, end)
-        if count > OPERATIONS_TOTAL:
-            return TOO_MANY_OPERATIONS
-        code = count if count < 0 else _check_operations(store, buf, count)
-        return code if code < 0 else _check_duplicates(store, buf, count)
+        return min(_check_txn(store, buf, at, end), 0)
     numbers = LEASE_NUMBERS
     if method == etcd_methods.COMPACT:
         numbers = COMPACT_NUMBERS
     return BAD_REQUEST if read_message(buf, at, end, numbers, 0, fields) < 0 else 0
+
+
+@kernel
+def _check_txn(store: Store, buf: Buffer, at: int, end: int) -> int:
+    """Flatten and check a transaction. Returns the number of records in ``ops``, or a StoreError."""
+    count = flatten(store, buf, at, end)
+    if count > OPERATIONS_TOTAL:
+        return TOO_MANY_OPERATIONS
+    code = count if count < 0 else _check_operations(store, buf, count)
+    if code == 0:
+        code = _check_duplicates(store, buf, count)
+    return code if code < 0 else count
 
 
 @kernel
@@ -238,15 +248,32 @@ def _is_deleted_too(ops: Table[TxnOp], buf: Buffer, put: int, count: int) -> boo
 
 
 @kernel
-def kind(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
-    """WRITE, READ or SERIALIZABLE, of a request that ``check`` found well."""
+def classify(store: Store, method: int, buf: Buffer, at: int, end: int) -> tuple[int, int]:
+    """(WRITE, READ, SERIALIZABLE or the StoreError of ``check``; the result of ``copies``).
+
+    This flattens a transaction only once. Doing so for each question made parsing a quarter of the event loop's time
+    under Kubernetes' lease updates.
+    """
+    if method == etcd_methods.TXN:
+        count = _check_txn(store, buf, at, end)
+        if count < 0:
+            return count, 0
+        return _txn_kind(store, buf, count), _txn_copies(store, buf, count)
+    code = check(store, method, buf, at, end)
+    if code < 0:
+        return code, 0
     fields = store.state[0]["fields"]
     if method == etcd_methods.RANGE:
-        return _range_kind(fields, buf, at, end)
-    if method != etcd_methods.TXN:
-        return WRITE
+        return SERIALIZABLE if fields[IS_SERIALIZABLE] != 0 else READ, 0
+    return WRITE, 1 if method == etcd_methods.PUT and fields[IGNORE_VALUE] != 0 else 0
+
+
+@kernel
+def _txn_kind(store: Store, buf: Buffer, count: int) -> int:
+    """WRITE, READ or SERIALIZABLE, of the flattened transaction."""
+    fields = store.state[0]["fields"]
     found = SERIALIZABLE
-    for position in range(1, flatten(store, buf, at, end)):
+    for position in range(1, count):
         op = store.ops[position]
         if op["kind"] == OP_COMPARE:
             continue
@@ -260,7 +287,7 @@ def kind(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
 def _range_kind(fields: Numbers, buf: Buffer, at: int, end: int) -> int:
     if read_message(buf, at, end, RANGE_NUMBERS, RANGE_BYTES, fields) < 0:
         return READ
-    return SERIALIZABLE if fields[7] != 0 else READ
+    return SERIALIZABLE if fields[IS_SERIALIZABLE] != 0 else READ
 
 
 @kernel
@@ -269,12 +296,18 @@ def copies(store: Store, method: int, buf: Buffer, at: int, end: int) -> int:
     fields = store.state[0]["fields"]
     if method == etcd_methods.PUT:
         return 1 if _check_put(fields, buf, at, end) == 0 and fields[IGNORE_VALUE] != 0 else 0
+    return _txn_copies(store, buf, flatten(store, buf, at, end)) if method == etcd_methods.TXN else 0
+
+
+@kernel
+def _txn_copies(store: Store, buf: Buffer, count: int) -> int:
+    """``copies`` of the flattened transaction."""
+    fields = store.state[0]["fields"]
     found = 0
-    if method == etcd_methods.TXN:
-        for position in range(flatten(store, buf, at, end)):
-            op = store.ops[position]
-            if op["kind"] == OP_PUT and _check_put(fields, buf, int(op["at"]), int(op["end"])) == 0:
-                found += 1 if fields[IGNORE_VALUE] != 0 else 0
+    for position in range(count):
+        op = store.ops[position]
+        if op["kind"] == OP_PUT and _check_put(fields, buf, int(op["at"]), int(op["end"])) == 0:
+            found += 1 if fields[IGNORE_VALUE] != 0 else 0
     return found
 
 

@@ -64,7 +64,7 @@ def access_auth(member: MemberState, now: int, kind: int, size: int, handle: int
         return BUSY
     if kind == READ_AUTH:
         return enqueue(member, now, handle, -kind, ANONYMOUS, member.auth_exchange, 0, 0)
-    return offer_write(member, now, handle, -kind, AUTH, member.auth_exchange, 0, size)
+    return offer_write(member, now, handle, -kind, AUTH, member.auth_exchange, 0, size, 0)
 
 
 @kernel

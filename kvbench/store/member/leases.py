@@ -56,7 +56,7 @@ def revoke(member: MemberState, now: int, slot: int) -> int:
     if deadline < 0 and now < -deadline:
         return 0
     size = write_varint_field(member.scratch, 0, 1, int(member.store.leases[slot]["id"]))
-    if submit(member, now, LEASE_REVOKE, -1, member.scratch, 0, size) != 0:
+    if submit(member, now, LEASE_REVOKE, -1, member.scratch, 0, size, 0) != 0:
         return BUSY
     if deadline > 0:
         member.statistics[0]["leases_expired"] += 1

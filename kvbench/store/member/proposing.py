@@ -45,14 +45,13 @@ def choose_lease(member: MemberState) -> int:
 
 
 @kernel
-def count_copies(member: MemberState, method: int, buf: Buffer, at: int, size: int) -> bool:
+def count_copies(member: MemberState, size: int, copies: int) -> bool:
     """Whether a request may be proposed although it and those on their way copy values that are there; it counts then.
 
     What they copy is not in the log, which bounds everything else.
     """
     state, store = member.state[0], member.store.state[0]
     store["value_bytes_max"] = max(int(store["value_bytes_max"]), size)
-    copies = requests.copies(member.store, method, buf, at, at + size)
     if copies == 0:
         return True
     if state["applied"] >= state["copy_index"]:
@@ -67,13 +66,22 @@ def count_copies(member: MemberState, method: int, buf: Buffer, at: int, size: i
 
 @kernel
 def propose(
-    member: MemberState, now: int, kind: int, origin: int, boot: int, request: int, buf: Buffer, at: int, size: int
+    member: MemberState,
+    now: int,
+    kind: int,
+    origin: int,
+    boot: int,
+    request: int,
+    buf: Buffer,
+    at: int,
+    size: int,
+    copies: int,
 ) -> int:
     """A leader appends an entry. Returns its index, 0 when there is no room for it, or a negative code of ``raft``."""
     if not log_append.has_room(member.log, PREFIX_BYTES + size):
         return 0
     method = int(ENTRY_METHODS[kind & KIND_MASK])
-    if not count_copies(member, method, buf, at, size):
+    if not count_copies(member, size, copies):
         return 0
     lease_id = 0
     if method == etcd_methods.LEASE_GRANT and leases.lease_id_of(member.store, method, buf, at, at + size) == 0:
@@ -99,10 +107,11 @@ def begin_term(member: MemberState, now: int) -> None:
 
 
 @kernel
-def submit(member: MemberState, now: int, kind: int, slot: int, buf: Buffer, at: int, size: int) -> int:
+def submit(member: MemberState, now: int, kind: int, slot: int, buf: Buffer, at: int, size: int, copies: int) -> int:
     """Have an entry made of a request of this member: the one at ``slot`` of ``pending``, or one that nobody awaits.
 
-    ``kind`` includes the user (``entries.USER_SHIFT``). Returns 0, or BUSY: nothing was done.
+    ``kind`` includes the user (``entries.USER_SHIFT``); ``copies`` is the result of ``requests.copies``.
+    Returns 0, or BUSY: nothing was done.
     """
     state = member.state[0]
     raft = member.raft.state[0]
@@ -114,7 +123,7 @@ def submit(member: MemberState, now: int, kind: int, slot: int, buf: Buffer, at:
         tail = size_between(member.raft, int(raft["commit"]), int(raft["last_index"]))
         if slot >= 0 and tail > 0 and tail + size > state["own_bytes_max"]:
             return BUSY
-        index = propose(member, now, kind, int(state["member"]), boot, request, buf, at, size)
+        index = propose(member, now, kind, int(state["member"]), boot, request, buf, at, size, copies)
         return BUSY if index <= 0 else 0
     leader = int(raft["leader"])
     if leader == NO_MEMBER or leader == state["member"]:
@@ -184,10 +193,12 @@ def on_forward(member: MemberState, now: int, sender: int, buf: Buffer, at: int,
     if state["stopping"] != 0:
         refuse(member, sender, boot, request, TOO_MANY_REQUESTS)
         return 0
-    if is_full(member) and needs_space(member.store, int(ENTRY_METHODS[kind & KIND_MASK]), buf, start, end):
+    method = int(ENTRY_METHODS[kind & KIND_MASK])
+    if is_full(member) and needs_space(member.store, method, buf, start, end):
         refuse(member, sender, boot, request, NO_SPACE)
         return 0
-    index = propose(member, now, kind, sender, boot, request, buf, start, end - start)
+    copies = requests.copies(member.store, method, buf, start, end)
+    index = propose(member, now, kind, sender, boot, request, buf, start, end - start, copies)
     if index <= 0:
         refuse(member, sender, boot, request, TOO_MANY_REQUESTS)
     return 0
@@ -209,5 +220,5 @@ def raise_alarm(member: MemberState, now: int, action: int) -> None:
     if now < state["alarm_ns"]:
         return
     state["alarm_ns"] = now + ALARM_EVERY_NS
-    if submit(member, now, ALARM, -1, member.scratch, 0, write_alarm(member, action)) == 0:
+    if submit(member, now, ALARM, -1, member.scratch, 0, write_alarm(member, action), 0) == 0:
         member.statistics[0]["alarms_raised"] += 1

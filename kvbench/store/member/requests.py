@@ -8,6 +8,7 @@ from kvbench.ops.entries import USER_SHIFT, EntryKind
 from kvbench.ops.store_errors import StoreError
 from kvbench.store.keyspace import auth_table, permissions, requests
 from kvbench.store.keyspace.changes import may_copy
+from kvbench.store.keyspace.requests import SERIALIZABLE, WRITE
 from kvbench.store.member.codes import BUSY
 from kvbench.store.member.lease_calls import offer_lease
 from kvbench.store.member.pending import FREE, await_entry, give_back, may_owe_more
@@ -18,8 +19,6 @@ from kvbench.wire.etcd_methods import LEASE_KEEP_ALIVE, LEASE_LEASES, LEASE_TIME
 
 NO_SPACE, REQUEST_TOO_LARGE = int(StoreError.NO_SPACE), int(StoreError.REQUEST_TOO_LARGE)
 STOPPED, UNIMPLEMENTED = int(StoreError.STOPPED), int(StoreError.UNIMPLEMENTED)
-WRITE, SERIALIZABLE = 0, 2
-"""What ``keyspace.requests.kind`` says of a request, beside a linearizable read."""
 OVERHEAD_BYTES = 256
 """What a write may take beside its own bytes, as etcd reckons (server/storage/quota.go)."""
 NOSPACE_BIT = 1
@@ -46,19 +45,19 @@ def refuses_for_space(member: MemberState, now: int, method: int, buf: Buffer, a
 
 @kernel
 def offer_write(
-    member: MemberState, now: int, handle: int, method: int, kind: int, buf: Buffer, at: int, end: int
+    member: MemberState, now: int, handle: int, method: int, kind: int, buf: Buffer, at: int, end: int, copies: int
 ) -> int:
     """A request that becomes an entry. Returns 0, BUSY, or a StoreError."""
     if end - at > member.state[0]["request_bytes_max"]:
         return REQUEST_TOO_LARGE
-    if not may_copy(member.store, requests.copies(member.store, method, buf, at, end)):
+    if not may_copy(member.store, copies):
         return REQUEST_TOO_LARGE
     if refuses_for_space(member, now, method, buf, at, end):
         return NO_SPACE
     slot = await_entry(member, now, handle, method)
     if slot == FREE:
         return BUSY
-    if submit(member, now, kind, slot, buf, at, end - at) != 0:
+    if submit(member, now, kind, slot, buf, at, end - at, copies) != 0:
         give_back(member, slot)
         return BUSY
     return 0
@@ -82,14 +81,13 @@ def admit(member: MemberState, now: int, handle: int, method: int, user: int, bu
     state = member.state[0]
     if state["failed"] != 0 or state["stopping"] != 0:
         return STOPPED
-    code = requests.check(member.store, method, buf, at, end)
-    if code < 0:
-        return code
+    kind, copies = requests.classify(member.store, method, buf, at, end)
+    if kind < 0:
+        return kind
     if state["loading"] != 0 or not may_owe_more(member):
         return BUSY
     if int(state["reply_end"]) + ANSWER_BYTES_MIN > len(member.reply_bytes):
         return BUSY
-    kind = requests.kind(member.store, method, buf, at, end)
     if auth_table.is_enabled(member.store):
         code = check_access(member, user, method, kind, buf, at, end)
         if code < 0:
@@ -107,4 +105,4 @@ def admit(member: MemberState, now: int, handle: int, method: int, user: int, bu
     entry = int(_ENTRY_KIND[method])
     if entry < 0:
         return UNIMPLEMENTED
-    return offer_write(member, now, handle, method, entry | user << USER_SHIFT, buf, at, end)
+    return offer_write(member, now, handle, method, entry | user << USER_SHIFT, buf, at, end, copies)

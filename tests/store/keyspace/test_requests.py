@@ -113,7 +113,7 @@ def test_many_puts_and_deletes_that_do_not_meet(driver: Driver) -> None:
 def kind(driver: Driver, request: Any) -> int:
     data = request.SerializeToString()
     buf = np.frombuffer(data + b"\xff" * 8, np.uint8).copy()
-    return int(requests.kind(driver.store, METHODS[type(request)], buf, 0, len(data)))
+    return int(requests.classify(driver.store, METHODS[type(request)], buf, 0, len(data))[0])
 
 
 def needs_space(driver: Driver, request: Any) -> bool:
@@ -156,4 +156,6 @@ def test_random_bytes_break_nothing(driver: Driver, method: int, data: bytes) ->
     buf = np.frombuffer(data + b"\xff" * 8, np.uint8).copy()
     code = int(requests.check(driver.store, method, buf, 0, len(data)))
     assert code == 0 or StoreError(code)
-    requests.kind(driver.store, method, buf, 0, len(data))
+    kind, copies = requests.classify(driver.store, method, buf, 0, len(data))
+    assert min(kind, 0) == requests.check(driver.store, method, buf, 0, len(data))
+    assert kind < 0 or copies == requests.copies(driver.store, method, buf, 0, len(data))
