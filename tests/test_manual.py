@@ -13,6 +13,8 @@ from kvbench.cli.commands import kvbench
 from kvbench.config.pods_run import load_for_run
 from kvbench.config.workload_text import starting_file
 from kvbench.ops.kinds import KINDS_BY_NAME
+from kvbench.record.output import anonymised, write_workload
+from kvbench.record.traffic import Request, Traffic
 from kvbench.run.checks import parse_targets
 
 PAGES = {
@@ -94,6 +96,11 @@ def test_every_command_it_shows_would_be_accepted(
         (tmp_path / name).write_text(starting_file("put"))
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", "127.0.0.1:2379")
     write_benchmark(tmp_path / "misc" / "performance-config.yaml")
+    (tmp_path / "etcd-copy").mkdir()
+    (tmp_path / "audit.log").touch()
+    if "recorded.toml" in arguments:
+        recording = anonymised(Traffic({}, [Request(0.0, "put", b"key")], 1.0, None, []))
+        write_workload(recording, tmp_path / "recorded.toml", tmp_path / "recorded.parquet")
     monkeypatch.chdir(tmp_path)
     command: click.Command = kvbench
     with click.Context(command) as context:
