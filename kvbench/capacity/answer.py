@@ -47,6 +47,8 @@ def answer_of(steps: Sequence[Step], procedure: Procedure, finished: bool = True
     rough = not (last.confirms and last.passed)
     if last.confirms:
         low = last.nodes if last.passed else 0
+    if not low and high is None:
+        return Answer(0, None, BUDGET, last)
     failures = [step for step in steps if step.counts and not step.passed]
     # If the budget ended a best of three, its one failure is the only upper bound there is.
     high = high or min((step.nodes for step in failures if search.verdict(steps, step.nodes) is None), default=None)

@@ -36,7 +36,7 @@ class Procedure:
     step_s: float = 60.0
     confirm_s: float = 360.0
     """0: no confirmation, and the answer is rough."""
-    budget_s: float = 780.0
+    budget_s: float = 600.0
     """For the steps before the confirmation."""
     max_other_load: float = 0.2
 
@@ -109,7 +109,8 @@ def next_step(steps: Sequence[Step], procedure: Procedure) -> StepPlan | None:
     if not steps[-1].confirms and (nodes := _next_size(steps, procedure)):
         plan = StepPlan(nodes, _duration_s(steps, nodes, procedure))
         needed_s = _fill_s(steps, nodes) + procedure.warm_up_s + plan.duration_s + OVERHEAD_S
-        if steps[-1].elapsed_s + needed_s <= procedure.budget_s:
+        must_decide = procedure.confirm_s and nodes == steps[-1].nodes
+        if must_decide or steps[-1].elapsed_s + needed_s <= procedure.budget_s:
             return plan
     if procedure.confirm_s and (nodes := _size_to_confirm(steps, procedure)):
         return StepPlan(nodes, procedure.confirm_s, confirms=True)

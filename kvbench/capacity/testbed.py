@@ -9,7 +9,7 @@ from typing import Any
 from kvbench.capacity.meters import LoadMeter, SpaceMeter, free_bytes
 from kvbench.capacity.search import Procedure, StepPlan
 from kvbench.capacity.steps import CRASH, MEMORY, QUOTA, STALL, Level, Space, Step
-from kvbench.capacity.traffic import full_at
+from kvbench.capacity.traffic import history_growth
 from kvbench.control.growing import GrowingEngine
 from kvbench.control.service_levels import MINUTE_S
 from kvbench.load.plan import Phase
@@ -62,7 +62,7 @@ class Testbed:
         """Grow the cluster, let the store recover from the fill, and measure."""
         engine, start_s, load = self._engine, time.monotonic(), LoadMeter(self._target)
         added, compactions = plan.nodes - engine.nodes, engine.compactions
-        fatal, levels, fill_s, measured_s = "", {}, 0.0, 0.0
+        fatal, levels, fill_s = "", {}, 0.0
         try:
             for phase in engine.growth(plan.nodes):
                 self._run(phase)
@@ -72,11 +72,12 @@ class Testbed:
                 self._history_s += procedure.warm_up_s
             load, start_s = LoadMeter(self._target), time.monotonic()
             levels = self._run(engine.measurement(plan.duration_s, plan.compact_at_s))
-            measured_s = min(time.monotonic() - start_s, plan.duration_s)
         except StoreFailed as failure:
             fatal = failure.cause
+        measured_s = min(time.monotonic() - start_s, plan.duration_s) if engine.phase.measured else 0.0
         cpu = load.cpu(self._client_thread)
         history_s = self._history_s + min(plan.compact_at_s, measured_s)
+        growth = history_growth(engine.template, self._target.spec.kind, history_s)
         self._history_s = plan.duration_s - plan.compact_at_s
         return Step(
             nodes=plan.nodes,
@@ -86,7 +87,7 @@ class Testbed:
             disturbed=cpu.others > procedure.max_other_load * cpu.cores,
             cpu=cpu,
             space={
-                name: Space(used, total, full_at(engine.template, plan.nodes, history_s, used, total))
+                name: Space(used, total, int(plan.nodes * total / (max(used, 1) * growth)))
                 for name, (used, total) in self._space.sample().items()
             },
             slowest_sync_s=load.slowest_sync_s(),

@@ -114,7 +114,7 @@ def comparison(baseline: Search, search: Search, ratio: Ratio) -> str:
     if ratio.most is not None and ratio.most <= 1 and ratio.estimate < 1:
         cost, least = 100 * (1 - ratio.estimate), 100 * (1 - ratio.most)
         return f"{subject} costs {cost:.0f} % of the cluster size (at least {least:.0f} %)."
-    return f"{subject} shows no difference: the ranges overlap."
+    return f"{subject} shows no clear difference: the ranges overlap."
 
 
 def comparisons(result: Result) -> list[str]:

@@ -12,10 +12,12 @@ WORKLOAD = "k8s-control-plane"
 RESTART_S = 180
 HISTORY_S = COMPACT_S + 10
 """A store must have room for the old versions of this many seconds: a warm-up and one compaction interval."""
+HISTORY_WEIGHTS = {"etcd": 1.3}
+"""In etcd's database, a byte of the mixed traffic takes more space than a byte of the fill."""
 PODS_PER_NODE_MAX = 110
 SETTINGS = (
     "store.lease_s", "store.node_status_s", "store.node_bytes", "store.object_bytes", "store.pods_s", "store.reports",
-    "store.events", "store.reads", "store.reads", "store.list_page", "store.restart_s", "store.connections",
+    "store.events", "store.reads", "store.list_page", "store.restart_s", "store.connections",
 )  # fmt: skip
 """The keys that users may change. The search controls all others."""
 
@@ -43,7 +45,7 @@ def bytes_per_node(workload: PodsWorkload, history_s: float) -> float:
     return current + history_s * (churn + sum(size / every_s for size, every_s in heartbeats if every_s))
 
 
-def full_at(workload: PodsWorkload, nodes: int, history_s: float, used_bytes: int, total_bytes: int) -> int:
-    """The size that fills ``total_bytes`` before a compaction, if ``nodes`` used ``used_bytes`` after ``history_s``."""
-    growth = bytes_per_node(workload, HISTORY_S) / bytes_per_node(workload, history_s)
-    return int(nodes * total_bytes / (max(used_bytes, 1) * growth))
+def history_growth(workload: PodsWorkload, kind: str, history_s: float) -> float:
+    """The factor by which a store that holds ``history_s`` of history grows until a regular compaction."""
+    weight = HISTORY_WEIGHTS.get(kind, 1.0)
+    return bytes_per_node(workload, weight * HISTORY_S) / bytes_per_node(workload, weight * history_s)

@@ -47,6 +47,11 @@ def test_a_single_failure_is_outvoted() -> None:
     assert [step.nodes for step in search.steps[:4]] == [1000, 1000, 1000, 4000] and search.answer.low > 5000
 
 
+def test_one_failed_step_alone_is_no_verdict() -> None:
+    assert not searched(store(10), replace(QUICK, budget_s=1)).answer.has_verdict
+    assert searched(store(10), replace(FULL, budget_s=1)).answer.high == 1000
+
+
 def test_a_failed_confirmation_lowers_the_answer() -> None:
     answer = searched(lambda plan: store(5000 if plan.confirms else 7000)(plan)).answer
     assert answer.low <= 5000 < answer.high <= 7000 and not answer.rough
@@ -74,7 +79,7 @@ def test_a_search_that_finds_no_limit_gives_a_lower_bound() -> None:
     assert searched(store(7000), replace(QUICK, budget_s=1)).answer.limit == "budget"
 
 
-@pytest.mark.parametrize(("limit", "claim"), [(12_000, "helps"), (7100, "shows no difference"), (4000, "costs")])
+@pytest.mark.parametrize(("limit", "claim"), [(12_000, "helps"), (7100, "shows no clear"), (4000, "costs")])
 def test_a_change_is_recommended_only_if_the_ranges_are_apart(limit: int, claim: str) -> None:
     result = result_of(searched(store(7000)), searched(store(limit), change="store.lease_s=20"))
     assert text.comparisons(result)[0].startswith(f"On etcd, store.lease_s=20 {claim}")
