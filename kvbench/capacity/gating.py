@@ -47,7 +47,9 @@ def judge_capacity(sides: Sequence[str], limits: Sequence[str], place: str) -> G
         ended_by = f"baseline: {text.size_range(baseline.answer)}; candidate: {text.size_range(candidate.answer)}"
         remedy = "search again on a quiet machine with a finer --resolution and a larger --budget, or raise the limit"
     warnings = ["the bounds come from the two ranges and do not include the variation between searches"]
-    warnings += [f"the answer for {each.name} is rough" for each in searches if each.answer.rough]
+    warnings += [
+        f"the answer for {each.name} is rough" for each in searches if each.answer.rough and each.answer.has_verdict
+    ]
     return GateResult(
         finding.verdict, (finding,), baseline.name, candidate.name, "capacity", "cluster size", STORED, 1,
         ended_by=ended_by, remedy=remedy, warnings=tuple(warnings),

@@ -14,14 +14,13 @@ GROWTH_MIN = 1.03
 VOTES = 2
 DISTURBED_MAX = 3
 CONFIRMATIONS_MAX = 4
-MARGINAL_LOAD = 0.9
+MARGINAL_LOAD = 0.8
 BACK_OFF_MAX = 1.4
 """One long stall says little about the size, so it lowers the next confirmation by at most this factor."""
 LIST_STEP_S = 35.0
 """Long enough to keep up the load throughout a list that just meets its limit."""
 OVERHEAD_S = 10.0
 """Allowed for each step beside its load: starting and stopping servers, and waiting for late answers."""
-COMPACT_S = 300.0
 
 
 @dataclass(frozen=True)
@@ -36,7 +35,7 @@ class Procedure:
     step_s: float = 60.0
     confirm_s: float = 360.0
     """0: no confirmation, and the answer is rough."""
-    budget_s: float = 600.0
+    budget_s: float = 720.0
     """For the steps before the confirmation."""
     max_other_load: float = 0.2
 
@@ -55,8 +54,8 @@ class StepPlan:
 
     @property
     def compact_at_s(self) -> float:
-        """Every step has one compaction, early enough for its effect to be measured."""
-        return min(COMPACT_S, self.duration_s * (5 / 6 if self.confirms else 2 / 3))
+        """Every step has one compaction, between two lists: after 40 s of 60, or after 280 s of 360."""
+        return self.duration_s * (7 / 9 if self.confirms else 2 / 3)
 
 
 def verdict(steps: Sequence[Step], nodes: int) -> bool | None:
@@ -126,14 +125,23 @@ def _next_size(steps: Sequence[Step], procedure: Procedure) -> int:
     if high is None:
         if is_at_ceiling(last, procedure):
             return 0
-        # Lists take up to the square of the size. Overshooting is costly, because going back needs a new store.
-        to_limit = max(last.worst.load, GROWTH_MAX**-2) ** -0.5
+        # Lists take up to the square of the size. Aim lower, because going back needs a new store.
+        to_limit = max(last.worst.load, 1e-3) ** -0.4
         growth = min(max(to_limit + procedure.resolution / 2, 1 + procedure.resolution), GROWTH_MAX)
         return min(max(rounded(low * growth), low + 1), ceiling(last, procedure))
     if not low:
         return int(high / GROWTH_MAX)
-    middle = rounded(math.sqrt(low * high))
+    middle = rounded(max(math.sqrt(low * high), _interpolated(steps, low, high) / (1 + 0.7 * procedure.resolution)))
     return middle if high > low * (1 + procedure.resolution) and middle > low else 0
+
+
+def _interpolated(steps: Sequence[Step], low: int, high: int) -> float:
+    """The size at which p99 reaches its limit, if it follows a power law between two sizes; ``low`` if unknown."""
+    below = max(step.worst.load for step in steps if step.nodes == low and step.passed)
+    above = max((step.worst.load for step in steps if step.nodes == high and step.counts and step.levels), default=1.0)
+    if not 0 < below < 1 < above:
+        return low
+    return low * math.pow(high / low, math.log(below) / math.log(below / above))
 
 
 def _size_to_confirm(steps: Sequence[Step], procedure: Procedure) -> int:

@@ -14,7 +14,7 @@ FATAL = {
     STALL: "the store stopped accepting writes",
 }
 OPEN_ENDS = {
-    BUDGET: "the search reached its --budget",
+    BUDGET: "the search ran out of time (--budget)",
     MAX_NODES: "the search reached its largest allowed size",
     CLIENT: "kvbench's own client was saturated",
 }

@@ -2,16 +2,14 @@
 
 from collections.abc import Sequence
 
-from kvbench.capacity.search import COMPACT_S
 from kvbench.config.pods import PodsWorkload, load_pods
 from kvbench.config.source import ConfigError
 from kvbench.config.workload_files import WORKLOADS_FOLDER
 from kvbench.control.plane.kubelets import EVENT_BYTES, LEASE_BYTES
 
 WORKLOAD = "k8s-control-plane"
-RESTART_S = 180
-HISTORY_S = COMPACT_S + 10
-"""A store must have room for the old versions of this many seconds: a warm-up and one compaction interval."""
+HISTORY_S = 300.0
+"""A store must have room for the old versions of this many seconds: Kubernetes' compaction interval."""
 HISTORY_WEIGHTS = {"etcd": 1.3}
 """In etcd's database, a byte of the mixed traffic takes more space than a byte of the fill."""
 PODS_PER_NODE_MAX = 110
@@ -29,7 +27,7 @@ def load_traffic(pods_per_node: int, settings: Sequence[str]) -> PodsWorkload:
             raise ConfigError(f'"{setting}" cannot be set in a capacity search; the keys are {", ".join(SETTINGS)}')
     # Nodes have room for a replacement beside every pod, so that no pod waits for a node.
     roomy = 'nodes.node.allocatable={cpu = "32", memory = "256Gi"}', f"nodes.node.pods={2 * PODS_PER_NODE_MAX}"
-    fixed = *roomy, f"pods.pod.count={1000 * pods_per_node}", f"store.restart_s={RESTART_S}"
+    fixed = *roomy, f"pods.pod.count={1000 * pods_per_node}"
     workload = load_pods(str(WORKLOADS_FOLDER / f"{WORKLOAD}.toml"), (*fixed, *settings))
     if workload.store.pods_s < 0.01:
         raise ConfigError("store.pods_s must be at least 0.01: it is the pods replaced per second and 1,000 nodes")

@@ -29,7 +29,7 @@ NODES = click.IntRange(1, 1_000_000)
 @click.option("--resolution", type=click.IntRange(2, 100), default=None, metavar="PERCENT",
               help="The width of the range to aim for.  [default: 10; with --quick 20]")  # fmt: skip
 @click.option("--budget", default=None, metavar="TIME",
-              help="Time for each search, without its confirmation.  [default: 10m; with --quick 5m]")  # fmt: skip
+              help="Time for each search, without its confirmation.  [default: 12m; with --quick 5m]")  # fmt: skip
 @click.option("--max-other-load", type=click.IntRange(1, 100), default=20, show_default=True, metavar="PERCENT",
               help="A failed step does not count if other processes used more of the CPU than this.")  # fmt: skip
 @click.option("--out", type=UserPath(), default=None,

@@ -175,7 +175,9 @@ def _plan(request: RunRequest, variants: Sequence[Variant], procedure: Procedure
             if names.count(name) > 1:
                 name += f" #{names.count(name)}"
             log_dir = request.out / "logs" / f"{len(names)}-{target.label}"
-            subject = Subject(target, traffic, data_dir or request.out, log_dir, request.data and request.data.absolute())
+            subject = Subject(
+                target, traffic, data_dir or request.out, log_dir, request.data and request.data.absolute()
+            )
             file_system = machine.file_system(subject.data_dir).kind
             yield Search(name, fit_to_machine(procedure, subject), version, file_system, change), subject
 
