@@ -17,6 +17,8 @@ READS = ("get", "get_serializable", "range")
 USUAL_MAX = 2.0
 """A time without success that is not so many times as long as those before the fault may not be the fault's."""
 OWN_CLIENTS_LONGER_S = 2.0
+INHERITED = "this outage had begun earlier"
+INHERITED_FROM_S = 1.0
 OVERLAPPED = "until the next fault, which began before this one was undone"
 Cost = Mapping[str, Any]
 """What a fault cost one operation, as in a summary."""
@@ -70,6 +72,8 @@ class Met:
     """Whether another fault began, in any run, before this one was undone."""
     outcomes: tuple[str, ...] = ()
     """What the fault observed, each time that it says so."""
+    inherits_outage: bool = False
+    """Whether, in every run, the longest gap had begun well before this fault."""
 
     def known(self, key: str) -> list[float]:
         """A figure of the runs that have it."""
@@ -94,7 +98,15 @@ def met(comparison: Comparison, phase: str) -> Iterator[Met]:
             title = str(same[0]["title"]) + (f" {len(same):,} times" if same[0].get("repeated") else "")
             for operation in dict.fromkeys(name for fault in same for name in fault["operations"]):
                 costs = tuple(fault["operations"][operation] for fault in same if operation in fault["operations"])
-                yield Met(side, title, operation, costs, is_overlapped, outcomes)
+                inherits = all(_inherits_outage(fault, operation) for fault in same if operation in fault["operations"])
+                yield Met(side, title, operation, costs, is_overlapped, outcomes, inherits)
+
+
+def _inherits_outage(fault: Mapping[str, Any], operation: str) -> bool:
+    """Never true for a mark, which may be announced late."""
+    cost = fault["operations"][operation]
+    earlier_s = fault.get("at_s", 0.0) - cost["unavailable_from_s"]
+    return bool(fault.get("fault") and earlier_s > INHERITED_FROM_S + cost["unavailable_before_s"])
 
 
 def _unavailable_s(fault: Mapping[str, Any]) -> float:
@@ -130,7 +142,8 @@ def sentences(comparison: Comparison) -> list[str]:
         operations = comparison.operations(phase)
         for each in met(comparison, phase):
             overlapped = OVERLAPPED if each.is_overlapped else ""
-            beside = [_usual(each), overlapped, str(each.side.runs[0]["target"].get("timeouts") or "")]
+            inherited = INHERITED if each.inherits_outage else ""
+            beside = [_usual(each), inherited, overlapped, str(each.side.runs[0]["target"].get("timeouts") or "")]
             noted = "; ".join(filter(None, beside))
             said = f"{_without(each)} without {called(each.operation, operations)}{_own_clients(each)}"
             said += f", {_failed(each)}{_late(each)}{_lost(each.side)}{_outcome(each)}"

@@ -123,3 +123,10 @@ def test_a_missed_fault_does_not_shift_the_others() -> None:
     del runs[0]["faults"][0]
     rows = fault_costs.met(of_summary({"runs": runs}), "measure")
     assert [row.known("unavailable_s") for row in rows] == [[1.0], [5.0, 5.0]]
+
+
+def test_a_step_is_not_blamed_for_an_outage_that_was_already_under_way() -> None:
+    run = met("etcd", 1, cost(40.0, 0), cost(45.0, 0))
+    run["faults"][0].update(fault=1, at_s=10.1)
+    run["faults"][1].update(fault=2, at_s=50.0)
+    assert [fault_costs.INHERITED in sentence for sentence in sentences(run)] == [False, True]
