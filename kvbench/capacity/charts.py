@@ -10,7 +10,7 @@ from kvbench.report.figure import CLIENT, Entry, Figure, Panel, Point, Trace
 from kvbench.report.layout import drawing_of
 
 QUESTION = "How large a Kubernetes cluster does the store carry?"
-TITLES = {"one object": "Slowest request type", "list": "An API server's first list", "pod start": "Pod start"}
+TITLES = {"one object": "Requests", "list": "First list", "pod start": "Pod start"}
 DASH = (5.0, 3.0)
 WIDTH, HEIGHT, MARGIN = 960.0, 540.0, 36.0
 NAMES_WIDTH, RANGE_WIDTH = 205.0, 265.0

@@ -71,14 +71,24 @@ class SpaceMeter:
 
 
 class LoadMeter:
-    """Measures CPU use and disk syncs from its creation on."""
+    """Measures CPU use, page faults and disk syncs from its creation on."""
 
     def __init__(self, target: RunningTarget) -> None:
         self._target = target
         self._processes = server_processes(target)
         self._cpus = os.sched_getaffinity(0)
         self._syncs = self._sync_counts()
+        self._faults = self._fault_count()
         self._start = self._times()
+
+    def _fault_count(self) -> int:
+        stats = (machine.read_line(f"/proc/{process.pid}/stat") for process in self._processes)
+        # proc(5): majflt is the tenth field after the command's name.
+        return sum(int(stat.rpartition(")")[2].split()[9]) for stat in stats if stat)
+
+    def major_faults(self) -> int:
+        """How often the store waited for a page of a mapped file, such as etcd's database."""
+        return max(self._fault_count() - self._faults, 0)
 
     def _times(self) -> tuple[float, float, float, float]:
         """Wall, idle, store and client time in seconds."""

@@ -38,7 +38,10 @@ def page_of(result: Result) -> Page:
     sections = [Section("What gives out first", (Cards(cards),), "Limits")]
     if (curves := charts.curves(result)).panels:
         sections.append(Section("Service levels", (Picture(curves, text.conditions(result)),), "Service levels"))
-    columns = tuple(Column(name, is_text=name == "result") for name in text.STEP_COLUMNS)
+    headings = (name.rpartition(" ") for name in text.STEP_COLUMNS)
+    columns = tuple(
+        Column(name, last) if name else Column(last, is_text=last == "result") for name, _, last in headings
+    )
     for search in result.searches:
         rows = tuple(tuple(Cell((shown,), key=key) for shown, key in text.step_cells(step)) for step in search.steps)
         if rows:

@@ -63,6 +63,8 @@ class Step:
     space: dict[str, Space] = field(default_factory=dict)
     slowest_sync_s: float = 0.0
     """A lower bound, from the store's histogram of log syncs."""
+    major_faults: int = 0
+    """Pages that the store had to read back from the disk."""
     compactions: int = 0
     added_nodes: int = 0
     fill_s: float = 0.0

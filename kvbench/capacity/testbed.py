@@ -91,6 +91,7 @@ class Testbed:
                 for name, (used, total) in self._space.sample().items()
             },
             slowest_sync_s=load.slowest_sync_s(),
+            major_faults=load.major_faults(),
             compactions=engine.compactions - compactions,
             added_nodes=added,
             fill_s=round(fill_s, 1),

@@ -7,6 +7,8 @@ from kvbench.capacity.result import Result, Search
 from kvbench.capacity.steps import CRASH, DISK, MEMORY, QUOTA, STALL, Cpu, Level, Step
 from kvbench.compare import numbers
 
+MAJOR_FAULTS_MIN = 10_000
+"""Fewer are not worth naming: together they take about a second on an SSD."""
 SPACES = {QUOTA: "the store's quota", DISK: "disk space", MEMORY: "memory"}
 FATAL = {
     **{name: f"{space} ran out" for name, space in SPACES.items()},
@@ -71,6 +73,8 @@ def cause(answer: Answer) -> str:
     disk = (
         f"; one disk sync took over {seconds(step.slowest_sync_s)}" if step.slowest_sync_s > level.limit_s / 2 else ""
     )
+    if step.major_faults >= MAJOR_FAULTS_MIN:
+        disk += f"; {step.major_faults:,} major page faults"
     return f"{ACTIVITIES.get(level.call, level.call)} gives out first ({evidence}, limit {level.limit_s:g} s{disk})"
 
 
