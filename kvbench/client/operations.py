@@ -35,9 +35,9 @@ OPERATIONS: dict[Kind, dict[str, Entry]] = {
     Kind.PUT: {
         "etcd": Entry("`KV.Put`", _ORDERED),
         "zookeeper": Entry(
-            "`create` if no answer so far said that the node exists, else `setData` of any version",
-            f"{_ORDERED} A wrong guess (node exists, no node) is tried again the other way, timed as one operation and "
-            "counted under second tries.",
+            "`create` unless an earlier response showed that the node exists, otherwise `setData` with any version",
+            f"{_ORDERED} A wrong guess (node exists, no node) is retried with the other request, timed as one"
+            " operation and counted in `second_tries`.",
         ),
     },
     Kind.INSERT: {
@@ -45,25 +45,25 @@ OPERATIONS: dict[Kind, dict[str, Entry]] = {
         "zookeeper": Entry("`create`", f"{_ORDERED} A node that exists is an error (`ZK_NODE_EXISTS`)."),
     },
     Kind.GET: {
-        "etcd": Entry("`KV.Range` of one key", "Linearizable: the member asked confirms with a quorum first."),
+        "etcd": Entry("`KV.Range` of one key", "Linearizable: the member confirms with a quorum first."),
         "zookeeper": Entry(
             "`sync` and `getData` of the same path, sent together, timed to the second answer",
-            "The nearest there is, not linearizable: `sync` waits for what the leader had committed, but no quorum "
-            "confirms that it still leads.",
+            "The closest equivalent, but not linearizable: `sync` waits for what the leader had committed, but no"
+            " quorum confirms that it still leads.",
         ),
     },
     Kind.GET_SERIALIZABLE: {
-        "etcd": Entry("`KV.Range` of one key, `serializable`", "May be stale: read from the member asked."),
+        "etcd": Entry("`KV.Range` of one key, `serializable`", "May be stale: read from the contacted member."),
         "zookeeper": Entry(
-            "`getData`", "May be stale: read from the member asked; never older than what its session has seen."
+            "`getData`", "May be stale: read from the contacted member; never older than what its session has seen."
         ),
     },
     Kind.RANGE: {
         "etcd": Entry("`KV.Range` of [key, end) with `limit`", "Linearizable; keys and values of one revision."),
         "zookeeper": Entry(
             "`getChildren2` of the directory",
-            "May be stale; names without values, and all of them: the protocol has no limit. A listing beyond the read "
-            "buffer is an error (`RESPONSE_TOO_LARGE`), so use `keys.fanout`.",
+            "May be stale; returns all names and no values, since the protocol has no limit. A listing beyond the read"
+            " buffer is an error (`RESPONSE_TOO_LARGE`), so use `keys.fanout`.",
         ),
     },
     Kind.DELETE: {
@@ -77,8 +77,8 @@ OPERATIONS: dict[Kind, dict[str, Entry]] = {
         ),
         "zookeeper": Entry(
             "`getData`, then `setData` of the version read; `create` if there was no node",
-            "The write is linearizable. A version that changed, or a node that came or went, is an error "
-            "(`COMPARE_FAILED`). Both requests are timed as one.",
+            "The write is linearizable. A version that changed, or a node that was created or deleted, is an error"
+            " (`COMPARE_FAILED`). Both requests are timed as one.",
         ),
     },
     Kind.READ_MODIFY_WRITE: {
@@ -92,8 +92,8 @@ OPERATIONS: dict[Kind, dict[str, Entry]] = {
         "etcd": Entry("One `KV.Txn` of puts", f"{_ORDERED} All or nothing, in one revision."),
         "zookeeper": Entry(
             "One `multi` of `create` and `setData`, chosen as for put",
-            f"{_ORDERED} All or nothing. One wrong guess fails the whole, which is tried again, timed as one operation "
-            "and counted under second tries.",
+            f"{_ORDERED} All or nothing. One wrong guess fails the transaction, which is retried, timed as one"
+            " operation and counted in `second_tries`.",
         ),
     },
     Kind.WATCH: {
@@ -103,9 +103,9 @@ OPERATIONS: dict[Kind, dict[str, Entry]] = {
         ),
         "zookeeper": Entry(
             "`getData` with a watch, again after each notification; `exists` while there is no node",
-            "A notification holds no value, so the time includes the read that fetches it and sets the watch again. "
-            "Changes in between are seen as one event, which counts their versions; deletions are no events. After a "
-            "lost connection the node is read again, and only what changed is told.",
+            "A notification holds no value, so the time includes the read that fetches it and sets the watch again."
+            " Changes in between are seen as one event, which counts their versions; deletions produce no events."
+            " After a lost connection the node is read again, and only changes are reported.",
         ),
     },
     Kind.LEASE_GRANT: {
@@ -117,19 +117,21 @@ OPERATIONS: dict[Kind, dict[str, Entry]] = {
         ),
     },
     Kind.LEASE_KEEP_ALIVE: {
-        "etcd": Entry("One message on the `Lease.LeaseKeepAlive` stream", "Refreshed by the leader, in no log."),
-        "zookeeper": Entry("`ping`", "Refreshed at the member asked, in no log; the leader learns of it later."),
+        "etcd": Entry("One message on the `Lease.LeaseKeepAlive` stream", "Refreshed by the leader; not logged."),
+        "zookeeper": Entry("`ping`", "Refreshed by the contacted member; not logged. The leader learns of it later."),
     },
     Kind.LEASE_REVOKE: {
-        "etcd": Entry("`Lease.LeaseRevoke`", f"{_ORDERED} Its keys go with it."),
+        "etcd": Entry("`Lease.LeaseRevoke`", f"{_ORDERED} Its keys are deleted with it."),
         "zookeeper": Entry(
-            "`closeSession`", f"{_ORDERED} Its ephemeral nodes go with it, and the server closes the connection."
+            "`closeSession`",
+            f"{_ORDERED} Its ephemeral nodes are deleted with it, and the server closes the connection.",
         ),
     },
     Kind.MAKE_PARENT: {
         "etcd": Entry("", "No directories: a key needs no parent."),
         "zookeeper": Entry(
-            "`create` of an empty node", "Preparation only: a node needs its parent. One that exists is fine."
+            "`create` of an empty node",
+            "Preparation only: a node needs its parent. An existing parent is not an error.",
         ),
     },
 }

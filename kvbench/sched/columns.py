@@ -107,7 +107,7 @@ def check_nodes(nodes: Sequence[Node]) -> None:
     if not nodes:
         raise ClusterError("there are no nodes to place pods on")
     if len(nodes) > NODES_MAX:
-        raise ClusterError(f"there are {len(nodes):,} nodes; at most {NODES_MAX:,} go")
+        raise ClusterError(f"there are {len(nodes):,} nodes; the limit is {NODES_MAX:,}")
     for node in {node.resources: node for node in reversed(nodes)}.values():
         amounts = dict(node.resources)
         for name in ("cpu", "memory"):
@@ -115,7 +115,7 @@ def check_nodes(nodes: Sequence[Node]) -> None:
                 raise ClusterError(f"the node {node.name} has no {name}, without which it cannot be compared to others")
         for name, amount in node.resources:
             if amount > MEMORY_MAX:
-                raise ClusterError(f"the node {node.name} has {amount:,} of {name}; at most {MEMORY_MAX:,} go")
+                raise ClusterError(f"the node {node.name} has {amount:,} of {name}; the limit is {MEMORY_MAX:,}")
 
 
 def without_requests(specs: Sequence[Pod]) -> tuple[list[Pod], Column]:
@@ -144,7 +144,7 @@ def new_views(kinds: Sequence[Pod], labels: NodeLabels) -> tuple[Views, Column]:
     if len(different) * nodes > VIEWS_MAX:
         raise ClusterError(
             f"pods have {len(different):,} different combinations of selectors, tolerations and images, too many for"
-            f" {nodes:,} nodes; at most {VIEWS_MAX // nodes:,} go"
+            f" {nodes:,} nodes; the limit is {VIEWS_MAX // nodes:,}"
         )
     views = Views(
         reason=np.zeros(len(different) * nodes, np.uint8),
@@ -179,8 +179,8 @@ def new_rows(kinds: Sequence[Pod], labels: NodeLabels) -> tuple[Rows, Column, Co
     total = int(row["domains"].sum()) + len(row)
     if total > COUNTS_MAX:
         raise ClusterError(
-            f"spreading and affinity make {len(rules.rows):,} kinds of pods to be counted in {total:,} domains;"
-            f" at most {COUNTS_MAX:,} go"
+            f"spreading and affinity need {len(rules.rows):,} kinds of pods to be counted in {total:,} domains; the"
+            f" limit is {COUNTS_MAX:,}"
         )
     table = Rows(
         row=row,

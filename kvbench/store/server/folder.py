@@ -62,7 +62,7 @@ class FolderDamaged(FolderError):
     """A file in it cannot be trusted."""
 
     def __init__(self, path: Path, offset: int, reason: str) -> None:
-        super().__init__(f"{path}, offset {offset}: {reason}; the member does not start with it")
+        super().__init__(f"{path}, offset {offset}: {reason}; the member refuses to start")
         self.path, self.offset, self.reason = path, offset, reason
 
 
@@ -206,8 +206,8 @@ class Folder:
                 self._make()
             elif found != identity:
                 raise FolderForeign(
-                    f"{root} belongs to {self._name(found)}, this is {self._name(identity)}; --listen, --peers and"
-                    " --cluster-token have to be as when it was made"
+                    f"{root} belongs to {self._name(found)}, but this is {self._name(identity)}; --listen, --peers and"
+                    " --cluster-token have to be the same as when it was created"
                 )
         except BaseException:
             self.close()
@@ -234,7 +234,7 @@ class Folder:
         strange = sorted(path.name for path in self.root.iterdir() if path.name not in known)
         strange += [f"{name}/{path.name}" for name in ("log", "snapshot") for path in self._listed(name)]
         if strange:
-            raise FolderForeign(f"{self.root} is no member's folder and not empty: it holds {strange[0]}")
+            raise FolderForeign(f"{self.root} is neither empty nor a member's folder: it holds {strange[0]}")
         for name in ("log", "snapshot"):
             (self.root / name).mkdir(exist_ok=True)
         log = new_log(

@@ -78,7 +78,7 @@ def test_a_mark_that_cannot_be_read_is_refused() -> None:
     data = mark_of(7)[1]
     log = small_log()
     for _, changed in flipped(data):
-        with pytest.raises(Damage, match=r"mark, offset 512: a header does not fit its checksum"):
+        with pytest.raises(Damage, match=r"mark, offset 512: a header does not match its checksum"):
             newest_mark(log, array_of(changed + changed))
     for content, code in (
         (b"", LogDamage.INCOMPLETE),
@@ -115,7 +115,7 @@ def test_an_identity_that_is_not_whole_is_refused() -> None:
     for size in range(0, IDENTITY_BYTES, STEP):
         with pytest.raises(Damage):
             unpack_identity(data[:size])
-    with pytest.raises(Damage, match="a size that it is never given"):
+    with pytest.raises(Damage, match="an invalid size"):
         unpack_identity(data + b"x")
     with pytest.raises(Damage, match="later version"):
         unpack_identity(data[:8] + b"\x03" + data[9:])

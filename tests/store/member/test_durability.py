@@ -286,7 +286,7 @@ def test_a_clean_cut_of_what_was_acknowledged_is_noticed() -> None:
     member.crash()
     content = member.disk.files[int(File.SEGMENT), 1]
     content[end:] = bytes(len(content) - end)
-    with pytest.raises(Damage, match="had been durable"):
+    with pytest.raises(Damage, match="ends before its last durable entry"):
         member.start()
 
 

@@ -82,7 +82,7 @@ def test_two_processes_on_one_folder(tmp_path: Path) -> None:
 def test_another_clusters_folder(copied: Path) -> None:
     code, said = refused(copied.parent / "log", copied, "--cluster-token=another")
     assert code == Exit.FOLDER_FOREIGN
-    assert "belongs to member" in said and "of cluster" in said and ", this is member" in said
+    assert "belongs to member" in said and "of cluster" in said and ", but this is member" in said
 
 
 def test_a_folder_of_something_else(tmp_path: Path) -> None:
@@ -90,7 +90,7 @@ def test_a_folder_of_something_else(tmp_path: Path) -> None:
     (tmp_path / "data" / "thesis.tex").write_text("mine")
     code, said = refused(tmp_path / "log", tmp_path / "data")
     assert code == Exit.FOLDER_FOREIGN
-    assert "is no member's folder and not empty: it holds thesis.tex" in said
+    assert "is neither empty nor a member's folder: it holds thesis.tex" in said
     assert (tmp_path / "data" / "thesis.tex").read_text() == "mine"
 
 
@@ -114,7 +114,7 @@ def test_a_flipped_bit(copied: Path, name: str) -> None:
     _flip(path, offset, 0x10)
     code, said = refused(copied.parent / "log", copied)
     assert code == Exit.FOLDER_DAMAGED
-    assert said.startswith(f"kvbench: {path}, offset ") and "the member does not start with it" in said
+    assert said.startswith(f"kvbench: {path}, offset ") and "the member refuses to start" in said
     if name != "identity":
         found = int(said.split("offset ")[1].split(":")[0])
         assert offset - 1024 < found <= offset

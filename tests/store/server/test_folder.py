@@ -211,7 +211,7 @@ def test_a_folder_with_something_else_in_it_is_refused(tmp_path: Path, name: str
     path = tmp_path / "m" / name
     path.parent.mkdir(parents=True)
     path.write_text("mine")
-    with pytest.raises(FolderForeign, match=f"no member's folder and not empty: it holds {name}"):
+    with pytest.raises(FolderForeign, match=f"neither empty nor a member's folder: it holds {name}"):
         Folder(tmp_path / "m", ALONE)
     assert path.read_text() == "mine" and not (tmp_path / "m" / "identity").exists()
 
@@ -221,7 +221,9 @@ def test_a_folder_with_something_else_in_it_is_refused(tmp_path: Path, name: str
     [Identity(0xC2, 7, 1, (5, 7, 9)), Identity(0xC1, 5, 0, (5, 7, 9)), Identity(0xC1, 7, 1, (5, 7, 8))],
 )
 def test_another_members_folder_is_refused(root: Path, other: Identity) -> None:
-    with pytest.raises(FolderForeign, match=r"m belongs to member 7 of cluster c1 \(members 5, 7, 9\), this is member"):
+    with pytest.raises(
+        FolderForeign, match=r"m belongs to member 7 of cluster c1 \(members 5, 7, 9\), but this is member"
+    ):
         Folder(root, other)
     Folder(root, OF_THREE).close()
 
@@ -231,10 +233,10 @@ def test_a_folder_of_a_later_version_is_refused(root: Path) -> None:
     with pytest.raises(FolderDamaged, match=r"identity, offset 8: it was written by a later version of kvbench"):
         Folder(root, OF_THREE)
     change(root / "identity", 8, b"\x01\0\0\0\0")
-    with pytest.raises(FolderDamaged, match="a header does not fit its checksum"):
+    with pytest.raises(FolderDamaged, match="a header does not match its checksum"):
         read_identity(root)
     (root / "identity").write_bytes(pack_identity(OF_THREE)[: IDENTITY_BYTES - 1])
-    with pytest.raises(FolderDamaged, match="a size that it is never given"):
+    with pytest.raises(FolderDamaged, match="an invalid size"):
         read_identity(root)
 
 
@@ -355,10 +357,10 @@ def test_copies_of_what_was_cut_do_not_pile_up(root: Path) -> None:
 @pytest.mark.parametrize(
     ("number", "offset", "reason"),
     [
-        (1, 0, "a header does not fit its checksum"),
-        (2, SEGMENT_START, "a header does not fit its checksum"),
-        (3, SEGMENT_START, "a header does not fit its checksum"),
-        (1, SEGMENT_START + 40, "a content does not fit its checksum"),
+        (1, 0, "a header does not match its checksum"),
+        (2, SEGMENT_START, "a header does not match its checksum"),
+        (3, SEGMENT_START, "a header does not match its checksum"),
+        (1, SEGMENT_START + 40, "the content does not match its checksum"),
         (3, SEGMENT_BYTES - 9, "bits are set where nothing had been written yet"),
         (4, 2000, "bits are set where nothing had been written yet"),
     ],
@@ -408,7 +410,7 @@ def test_a_cut_at_a_records_end_is_seen_by_the_mark(root: Path) -> None:
     member.note(len(CONTENT))
     member.close()
     change(segment(alone, 3), SEGMENT_START, bytes(SEGMENT_BYTES - SEGMENT_START))
-    with pytest.raises(FolderDamaged, match="the log ends before what had been durable, and no other") as found:
+    with pytest.raises(FolderDamaged, match="the log ends before its last durable entry, and no other") as found:
         Member(alone, ALONE)
     assert (found.value.path, found.value.offset) == (segment(alone, 3), SEGMENT_START)
 
@@ -421,7 +423,7 @@ def test_a_file_that_was_cut_short(root: Path) -> None:
     assert found_entries(root) == CONTENT
     assert path.stat().st_size == SEGMENT_BYTES
     os.truncate(path, end - 1)
-    with pytest.raises(FolderDamaged, match="a record that had been durable is not whole"):
+    with pytest.raises(FolderDamaged, match="a record that had been durable is incomplete"):
         Member(root)
 
 
@@ -431,7 +433,7 @@ def test_the_mark_is_needed(root: Path) -> None:
     change(path, 30, bytes([data[30] ^ 1]))
     assert found_entries(root) == CONTENT
     change(path, 512 + 30, bytes([data[30] ^ 1]))
-    with pytest.raises(FolderDamaged, match=r"mark, offset 512: a header does not fit its checksum"):
+    with pytest.raises(FolderDamaged, match=r"mark, offset 512: a header does not match its checksum"):
         Member(root)
     path.unlink()
     with pytest.raises(FolderDamaged, match=r"mark, offset 0: it is missing"):
@@ -495,9 +497,9 @@ def test_a_snapshot_that_is_not_whole_is_refused(root: Path) -> None:
     for changed, offset, reason in (
         (data[:-1], last, "the file ends too early"),
         (data[:60], snapshot.HEADER_BYTES, "the file ends too early"),
-        (data + b"\0", len(data), "a size that it is never given"),
-        (data[: second + 100] + b"y" + data[second + 101 :], second, "a content does not fit"),
-        (data[:20] + b"\xff" + data[21:], 0, "a header does not fit"),
+        (data + b"\0", len(data), "an invalid size"),
+        (data[: second + 100] + b"y" + data[second + 101 :], second, "the content does not match"),
+        (data[:20] + b"\xff" + data[21:], 0, "a header does not match"),
         (snapshot_file(7, 1, frames), len(data), "another cluster or another member"),
         (snapshot_file(6, 1, frames, cluster=0xC2), len(data), "another cluster or another member"),
         (b"", 0, "the file ends too early"),
