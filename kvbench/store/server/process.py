@@ -330,20 +330,20 @@ def start_member(
     began = time.monotonic()
     compile_ahead([STORE], say, lambda: signals.got != 0)
     if signals.got:
-        raise StartError("told to end before it was ready", exit_code(signals.got))
+        raise StartError("stopped before it was ready", exit_code(signals.got))
     try:
         member = Member(settings, folder, identity, listener)
     except (ValueError, CredentialsError) as error:
         raise StartError(str(error), Exit.BAD_CONFIGURATION) from None
     except OSError as error:
-        raise StartError(f"no memory for what was asked: {error.strerror}", Exit.BAD_CONFIGURATION) from None
+        raise StartError(f"not enough memory for these settings: {error.strerror}", Exit.BAD_CONFIGURATION) from None
     compile_for(run, member.kernels)
     loaded_s = time.monotonic() - began
     with folder_errors(settings.folder):
         member.recover()
     recovered_s = time.monotonic() - began - loaded_s
     if "KVBENCH_TRACE" in os.environ:
-        say(f"machine code in {loaded_s:.2f} s, recovered in {recovered_s:.2f} s")
+        say(f"machine code loaded in {loaded_s:.2f} s, recovered in {recovered_s:.2f} s")
     return member
 
 
