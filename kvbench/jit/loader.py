@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 from llvmlite import binding
 
-from kvbench.jit import cache, target
+from kvbench.jit import cache, perf_map, target
+from kvbench.jit.settings import PERF_MAP
 
 PROTOTYPE = ctypes.CFUNCTYPE(ctypes.c_void_p, ctypes.c_char_p, ctypes.c_void_p)
 """``exception or NULL = kernel(block of arguments, room for results)``; ctypes releases the GIL for the call."""
@@ -29,6 +30,7 @@ class Code:
     """Machine code in this process."""
 
     def __init__(self, address: int, results: str) -> None:
+        self.address = address
         self._function = PROTOTYPE(address)
         self._results = struct.Struct(results)
         self._room = ctypes.c_int64 * (self._results.size // 8)
@@ -63,6 +65,8 @@ def link(symbol: str, file: ObjectFile) -> Code:
         _linker().add_object_file(binding.ObjectFileRef.from_data(file.elf))
         _linker().finalize_object()
         LOADED[symbol] = Code(_linker().get_function_address(symbol), file.results)
+        if PERF_MAP:
+            perf_map.add(file.elf, symbol, LOADED[symbol].address)
         return LOADED[symbol]
 
 

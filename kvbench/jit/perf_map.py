@@ -1,11 +1,9 @@
 """Gives kernels their names in Linux's ``perf``, which reads the symbols of generated code from /tmp/perf-PID.map."""
 
+import functools
 import os
-import pickle
 import struct
 from collections.abc import Iterator
-
-from kvbench.jit import cache, loader
 
 ELF_SECTION = struct.Struct("<4xI16xQQI20x")
 """Of Elf64_Shdr: type, offset, size, linked section."""
@@ -13,20 +11,18 @@ ELF_SYMBOL = struct.Struct("<IB3xQQ")
 """Of Elf64_Sym: name, type, offset, size."""
 SHT_SYMTAB = STT_FUNC = 2
 
-_written: set[str] = set()
+
+def add(elf: bytes, symbol: str, address: int) -> None:
+    """Name the functions of an object file that was loaded with ``symbol`` at ``address``."""
+    found = list(functions(elf))
+    base = address - next(offset for name, offset, _ in found if name == symbol)
+    lines = (f"{base + offset:x} {size:x} {name.partition('-')[0]}\n" for name, offset, size in found)
+    os.write(_map_of(os.getpid()), "".join(lines).encode())
 
 
-def update() -> None:
-    """Add the code that was loaded since the last call to this process's map."""
-    flags = os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | (os.O_APPEND if _written else os.O_TRUNC)
-    with open(os.open(f"/tmp/perf-{os.getpid()}.map", flags, 0o644), "w") as out:
-        for symbol in set(loader.LOADED) - _written:
-            _written.add(symbol)
-            if data := cache.read(symbol + cache.SUFFIX):
-                found = list(functions(pickle.loads(data)[0]))
-                base = loader._linker().get_function_address(symbol)
-                base -= next(at for name, at, _ in found if name == symbol)
-                out.writelines(f"{base + at:x} {size:x} {name.partition('-')[0]}\n" for name, at, size in found)
+@functools.cache
+def _map_of(pid: int) -> int:
+    return os.open(f"/tmp/perf-{pid}.map", os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o644)
 
 
 def functions(elf: bytes) -> Iterator[tuple[str, int, int]]:
