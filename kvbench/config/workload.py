@@ -93,7 +93,7 @@ def effective(workload: Workload) -> dict[str, Any]:
         plan["rules"] = rules
     if replay := plan.pop("replay"):
         plan["replay"] = {"sha256": replay["sha256"], "speed": replay["speed"]}
-    if workload.plan.coalesce:
+    if not any(map(workload.plan.may_coalesce, workload.plan.phases)):
         plan.pop("coalesce")
     if not workload.plan.max_rate_ops_s:
         plan.pop("max_rate_ops_s")

@@ -78,6 +78,8 @@ class Phase:
     """Empty: the plan's mix. A preload has its own, INSERTs of every key in order."""
 
 
+COALESCE_OPS_S_MIN = 30_000
+"""Per load thread."""
 NEXT_MEMBER, SAME_MEMBER = "next", "same"
 RETRIES = ("nothing", "refused", "everything")
 """What is sent again: nothing that a server began with; what was certainly not done; all that may succeed yet."""
@@ -154,6 +156,11 @@ class Plan:
     check: bool = False
     """Whether to keep a history of all requests, from which the run can say whether anything was lost."""
     replay: Replay | None = None
+
+    def may_coalesce(self, phase: Phase) -> bool:
+        """Whether a phase is fast enough for batches, and has no watch events or cap that a pause would distort."""
+        is_fast = max(phase.rates_ops_s, default=0.0) >= COALESCE_OPS_S_MIN * self.threads
+        return self.coalesce and is_fast and phase.arrival != "closed" and not (self.watchers or self.in_flight_max)
 
     @property
     def pace_ns(self) -> int:

@@ -152,7 +152,7 @@ class LocalKubernetes:
             "--max-mutating-requests-inflight=0",
             "--profiling=false",
             *files.runtime_config(self.spec),
-            *files.feature_gates(self.spec),
+            *files.feature_gates(self.spec, self.version),
         ]
 
     def _scheduler_command(self, folder: Path, port: int) -> list[str]:
@@ -165,7 +165,7 @@ class LocalKubernetes:
             f"--tls-cert-file={certificate}",
             f"--tls-private-key-file={certificate.with_suffix('.key')}",
             "--authorization-always-allow-paths=/metrics,/healthz,/readyz",
-            *files.feature_gates(self.spec),
+            *files.feature_gates(self.spec, self.version),
         ]
 
     def _api_server_lacks(self, address: str) -> str:

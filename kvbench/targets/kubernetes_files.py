@@ -75,17 +75,32 @@ def settings_of(spec: TargetSpec) -> dict[str, Any]:
     return found
 
 
-def feature_gates(spec: TargetSpec) -> list[str]:
-    """The flag for both programs, if the workload names any."""
-    gates = settings_of(spec).get(GATES) or {}
-    return [f"--feature-gates={','.join(f'{name}={str(on).lower()}' for name, on in gates.items())}"] if gates else []
+def feature_gates(spec: TargetSpec, version: str) -> list[str]:
+    """The flags of both programs for a scheduler_perf workload, with the defaults of Kubernetes' own test."""
+    gates = settings_of(spec).get(GATES)
+    flags = []
+    if gates and _needs_emulation(gates):
+        flags.append("--emulated-version=kube=1.33")
+    elif gates is not None and version.startswith("1.36."):
+        gates = {"OpportunisticBatching": False} | gates
+    if gates:
+        flags.append(f"--feature-gates={','.join(f'{name}={str(on).lower()}' for name, on in gates.items())}")
+    return flags
+
+
+def _needs_emulation(gates: dict[str, bool]) -> bool:
+    """Queueing hints cannot be turned off from 1.34 on."""
+    return gates.get("SchedulerQueueingHints") is False
 
 
 def runtime_config(spec: TargetSpec) -> list[str]:
     """The API server's flag for alpha and beta APIs, where a feature gate needs some. Which ones varies by version."""
     gates = settings_of(spec).get(GATES) or {}
     needed = any(on and name.startswith(("DRA", "DynamicResource", "GenericWorkload")) for name, on in gates.items())
-    return ["--runtime-config=api/all=true"] if needed else []
+    if not needed:
+        return []
+    # Even while it emulates an older version, kube-scheduler uses the APIs of its own.
+    return ["--runtime-config=api/all=true", *(["--emulation-forward-compatible"] if _needs_emulation(gates) else [])]
 
 
 def configuration(spec: TargetSpec, kubeconfig: Path) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 """What kube-scheduler is told, and which workloads it is not given."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -102,3 +103,13 @@ def test_choices_are_judged_by_the_users_configuration() -> None:
 def test_a_configuration_with_other_rules_is_refused(content: dict[str, object], said: str) -> None:
     with pytest.raises(ConfigError, match=said):
         options_in(content, Options())
+
+
+def test_feature_gates_are_set_as_kubernetes_own_test_sets_them() -> None:
+    def flags(version, **gates):
+        spec = replace(parse_target("kubernetes"), scheduling=json.dumps({files.GATES: gates}))
+        return files.feature_gates(spec, version)
+
+    assert flags("1.36.8", SchedulerQueueingHints=False)[0] == "--emulated-version=kube=1.33"
+    assert flags("1.36.8") == ["--feature-gates=OpportunisticBatching=false"]
+    assert flags("1.37.2") == files.feature_gates(parse_target("kubernetes"), "1.36.8") == []

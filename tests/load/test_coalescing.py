@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kvbench.config.workload import effective, load_workload
 from kvbench.jit.records import new_table
 from kvbench.load import coalescing
 from kvbench.load.engine import FastEngine
@@ -23,6 +24,14 @@ def test_the_pause_follows_the_last_tick_alone(ticks, allowed):
         phase["completed"] += answers
         coalescing.adjust(phase)
         assert phase["pause_ns"] == (naive.pause_ns(fastest_ns, answers * 10) if allowed else 0)
+
+
+def test_only_a_run_that_may_batch_counts_as_another_workload():
+    def recorded(*settings):
+        return effective(load_workload("paced", settings))["plan"].get("coalesce")
+
+    fast = "phases.measure.rate_ops_s=100000"
+    assert [recorded(), recorded(fast), recorded(fast, "load.coalesce=false")] == [None, True, None]
 
 
 @pytest.mark.slow
