@@ -49,6 +49,11 @@ def answer_of(steps: Sequence[Step], procedure: Procedure, finished: bool = True
         low = last.nodes if last.passed else 0
     if not low and high is None:
         return Answer(0, None, BUDGET, last)
+    if rough and low:
+        # A short step can pass at a size whose history would not fit later.
+        carried = [step for step in steps if step.nodes == low and step.passed][-1]
+        if not _fits(carried):
+            return _limited_by_space(carried, procedure)
     failures = [step for step in steps if step.counts and not step.passed]
     # If the budget ended a best of three, its one failure is the only upper bound there is.
     high = high or min((step.nodes for step in failures if search.verdict(steps, step.nodes) is None), default=None)
@@ -58,16 +63,23 @@ def answer_of(steps: Sequence[Step], procedure: Procedure, finished: bool = True
             return Answer(low, None, CLIENT, failure, rough=rough)
         return Answer(low, high, failure.fatal or SERVICE_LEVEL, failure, rough=rough)
     largest = [step for step in steps if step.passed and not step.confirms][-1]
-    if largest.nodes >= procedure.max_nodes:
+    if largest.nodes >= procedure.max_nodes and _fits(largest):
         return Answer(low, None, MAX_NODES, last, rough=rough)
     if not search.is_at_ceiling(largest, procedure):
         return Answer(low, None, BUDGET, last, rough=rough)
-    name, space = min(last.space.items(), key=lambda item: item[1].full_at_nodes)
-    full = search.rounded(space.full_at_nodes)
-    if rough:
-        # A short step can pass at a size whose history would not fit later.
-        low = min(low, search.ceiling(last, procedure))
-    return Answer(low, max(full, low), name, last, projected=True, rough=rough)
+    return _limited_by_space(last, procedure)
+
+
+def _fits(step: Step) -> bool:
+    return all(space.full_at_nodes >= step.nodes for space in step.space.values())
+
+
+def _limited_by_space(step: Step, procedure: Procedure) -> Answer:
+    """The range up to the size at which ``step`` projects the scarcest space to be full."""
+    name, space = min(step.space.items(), key=lambda item: item[1].full_at_nodes)
+    low = step.nodes if step.confirms else min(step.nodes, search.ceiling(step, procedure))
+    high = max(search.rounded(space.full_at_nodes), low)
+    return Answer(low, high, name, step, projected=True, rough=not step.confirms)
 
 
 @dataclass(frozen=True)

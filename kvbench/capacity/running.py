@@ -110,6 +110,9 @@ class Runner:
         finally:
             with self.interruption.shielded():
                 cleanup.close()
+            if self.interruption.count:
+                # A signal during the cleanup was only counted.
+                raise KeyboardInterrupt
 
 
 def _keep_logs(folder: Path, log_dir: Path) -> None:

@@ -92,9 +92,10 @@ def sentence(search: Search) -> str:
         remedy = "; run it again on a quiet machine" if answer.limit == BUSY else ""
         return f"No verdict on {search.name}: {search.error or cause(answer)}{passed}{remedy}."
     rough = " (rough)" if answer.rough else ""
-    return (
-        f"{search.name} carries {size_range(answer)} here{rough}: {cause(answer)}; {cpu_shares(answer.evidence.cpu)}."
-    )
+    details = [cause(answer), cpu_shares(answer.evidence.cpu)]
+    if answer.limit != CRASH and (crashes := [step.nodes for step in search.steps if step.fatal == CRASH]):
+        details.append(f"{FATAL[CRASH]} at {min(crashes):,} nodes")
+    return f"{search.name} carries {size_range(answer)} here{rough}: {'; '.join(details)}."
 
 
 def pairs(result: Result) -> Iterator[tuple[Search, Search, Ratio]]:

@@ -83,3 +83,24 @@ def test_a_search_that_finds_no_limit_gives_a_lower_bound() -> None:
 def test_a_change_is_recommended_only_if_the_ranges_are_apart(limit: int, claim: str) -> None:
     result = result_of(searched(store(7000)), searched(store(limit), change="store.lease_s=20"))
     assert text.comparisons(result)[0].startswith(f"On etcd, store.lease_s=20 {claim}")
+
+
+@pytest.mark.parametrize("procedure", [FULL, QUICK])
+def test_the_largest_allowed_size_is_not_carried_if_its_history_would_not_fit(procedure) -> None:
+    space = {"quota": Space(1, 2 << 30, 500)}
+    answer = searched(lambda plan: replace(store(7000)(plan), space=space), replace(procedure, max_nodes=1000)).answer
+    assert (answer.low, answer.high, answer.limit) == (460, 500, "quota")
+
+
+def test_a_rough_answer_below_a_failure_must_fit_too() -> None:
+    def filling(plan: StepPlan) -> Step:
+        fatal = "quota" if plan.nodes > 800 else ""
+        return replace(store(7000)(plan), fatal=fatal, space={"quota": Space(1, 2 << 30, 500)})
+
+    answer = searched(filling, QUICK).answer
+    assert (answer.low, answer.high, answer.projected) == (460, 500, True)
+
+
+def test_a_crash_above_the_range_is_mentioned() -> None:
+    search = searched(lambda plan: replace(store(500)(plan), fatal="crash" if plan.nodes == 1000 else ""))
+    assert search.answer.limit == "service level" and "a member crashed at 1,000 nodes" in text.sentence(search)
