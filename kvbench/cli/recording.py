@@ -42,15 +42,18 @@ def record_command(
             raise ConfigError(f"{path} already exists: choose another name with --out, or add --force")
     try:
         traffic = with_times(read_log(wal, say) if wal else read_backups(backups, say), duration_s, last_s)
+        writes = len(traffic.requests)
         if metrics:
             traffic.requests += metric_reads(metrics, traffic)
         elif audit_logs:
             say("reading the audit log")
             traffic.requests += audit_reads(audit_logs, traffic, uncached_lists)
-        else:
-            traffic.notes.append("the recording has no reads: add them with --metrics or --audit-log")
     except OSError as error:
         raise ConfigError(f"cannot read {error.filename}: {error.strerror}; record from a copy that you own") from None
+    if len(traffic.requests) == writes:
+        sources = ", ".join(path.name for path in (*metrics, *audit_logs))
+        hint = f"found none for its keys in {sources}" if sources else "add them with --metrics or --audit-log"
+        traffic.notes.append(f"the recording has no reads: {hint}")
     say(f"anonymising {len(traffic.requests):,} requests")
     recording = output.anonymised(traffic)
     try:

@@ -39,6 +39,7 @@ class Resources:
 
     def prefix(self, group: str, resource: str) -> bytes | None:
         """Where an API resource is stored; None if it has no keys."""
-        is_built_in = "." not in group or group.endswith(".k8s.io")
+        # The metrics APIs have "pods" and "nodes" too, but store nothing.
+        is_built_in = "." not in group or (group.endswith(".k8s.io") and not group.endswith("metrics.k8s.io"))
         built_in = self._prefixes.get(STORED_AS.get(resource, resource)) if is_built_in else None
         return self._prefixes.get(f"{group}/{resource}", built_in)

@@ -195,3 +195,12 @@ def test_a_damaged_or_foreign_backup_is_refused(sources: Path, tmp_path: Path) -
         (tmp_path / "bad.db").write_bytes(bad)
         with pytest.raises(ConfigError, match=message):
             record(tmp_path, "--backup", sources / "first.db", "--backup", tmp_path / "bad.db")
+
+
+@pytest.mark.parametrize(("group", "gets"), [("", 1), ("metrics.k8s.io", 0), ("custom.metrics.k8s.io", 0)])
+def test_the_metrics_apis_give_no_reads_and_a_note_says_so(tmp_path: Path, group: str, gets: int) -> None:
+    write_log(tmp_path, (1, put(b"/registry/pods/payroll/web", b"")))
+    (log := tmp_path / "audit.log").write_text(audit_line(0, "get", name="web", apiGroup=group))
+    summary = record(tmp_path, "--wal", tmp_path, "--duration=1", "--audit-log", log)
+    assert requests(summary)["pods", "get"] == gets
+    assert ("found none for its keys in audit.log" in str(summary["notes"])) == (not gets)
