@@ -12,6 +12,7 @@ from kvbench.maintenance.journal import Journal
 from kvbench.targets.kubernetes import LocalKubernetes
 
 NO_HISTORY = "intermediate bindings, because a restore discards history"
+UNDATED = "missing bindings of pods that were pending across a restore ({count:,}), which may have been rolled back"
 
 
 class StoreCheck:
@@ -48,7 +49,8 @@ class StoreCheck:
         ]
         found = check_pods(stored, writes, evicted, deletions, journal.restores)
         if journal.restores:
-            history = Followed("ok", pods=len(stored), not_checked=(NO_HISTORY,))
+            undated = [UNDATED.format(count=found.unchecked_bindings)] if found.unchecked_bindings else []
+            history = Followed("ok", pods=len(stored), not_checked=(NO_HISTORY, *undated))
         else:
             bindings = sum(bool(write.node) for write in writes)
             history = self._following.judge(Claims({}, bindings, len(evicted) + len(deletions)))

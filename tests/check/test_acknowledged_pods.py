@@ -38,5 +38,20 @@ def test_a_pod_may_be_missing_only_if_it_was_evicted_or_deleted_for_good() -> No
     writes, deletions = placed_at(50), [PodWrite("web", 250, 251)]
     assert check_pods({}, writes, (), (), ()).lost
     assert not check_pods({}, writes, {"web"}, (), ()).lost
-    assert check_pods({}, writes, (), deletions, ()) == ([], [], 0, 1)
+    assert check_pods({}, writes, (), deletions, ()) == ([], [], 0, 1, 0)
     assert check_pods({}, writes, (), deletions, [RESTORE]).lost
+
+
+def test_a_missing_binding_that_spans_a_restore_is_not_called_rolled_back() -> None:
+    writes = [PodWrite("web", 50, 51), PodWrite("web", 50, 400, "a")]
+    found = check_pods({"web": ""}, writes, (), (), [RESTORE])
+    assert (found.rolled_back_writes, found.unchecked_bindings) == (0, 1)
+    assert check_pods({"web": "a"}, writes, (), (), [RESTORE]).unchecked_bindings == 0
+
+
+def test_a_pod_must_not_survive_a_certain_deletion() -> None:
+    stored, deletions = {"web": "a"}, [PodWrite("web", 150, 151)]
+    assert check_pods(stored, placed_at(50), (), deletions, ()).wrong == ["web was deleted, but is still in the store"]
+    assert not check_pods(stored, placed_at(50), (), deletions, [RESTORE]).wrong
+    retried = [PodWrite("web", 50, 160)]
+    assert not check_pods(stored, retried, (), deletions, ()).wrong
