@@ -95,12 +95,16 @@ def cost_of(rows: Seen, span: Span, before: float | None, first_ns: int = 0) -> 
     successes = rows[rows["code"] == 0]
     start_ns, end_ns = longest_gap(successes, span)
     usual_from_ns, usual_to_ns = longest_gap(successes, Span(max(0, first_ns - BEFORE_NS), None, first_ns))
+    usual_ns = (first_ns if usual_to_ns is None else usual_to_ns) - usual_from_ns
+    recovery_ns = None
+    if before is not None and end_ns is not None:
+        recovery_ns = _recovery(successes, span, before, start_ns, end_ns, usual_ns)
     return Cost(
         unavailable_ns=(span.limit_ns if end_ns is None else end_ns) - start_ns,
         from_ns=start_ns,
         to_ns=end_ns,
-        usual_ns=(first_ns if usual_to_ns is None else usual_to_ns) - usual_from_ns,
-        recovery_ns=None if before is None or end_ns is None else _recovery(successes, span, before, start_ns, end_ns),
+        usual_ns=usual_ns,
+        recovery_ns=recovery_ns,
         goodput=None if before is None else _goodput(successes, span, before),
         errors=_errors(rows, span),
     )
@@ -134,14 +138,16 @@ def _between(rows: Seen, start_ns: int, end_ns: int) -> Seen:
     return chosen
 
 
-def _recovery(successes: Seen, span: Span, before: float, begin_ns: int, end_ns: int) -> int | None:
+def _recovery(successes: Seen, span: Span, before: float, begin_ns: int, end_ns: int, usual_ns: int) -> int | None:
     """From the fault until a whole second had BACK_SHARE of the rate before: 0 when the first one had.
 
-    ``begin_ns`` to ``end_ns``: the longest time without a success.
+    ``begin_ns`` to ``end_ns``: the longest time without a success. ``usual_ns``: the longest before any fault.
     """
     if span.marked_ns is not None:
         has_outage = end_ns - begin_ns >= BIN_NS
-        span = replace(span, start_ns=min(span.marked_ns, begin_ns) if has_outage else span.marked_ns)
+        # The span may end less than a second after the mark, or even before it, where the next mark's span begins.
+        latest_ns = begin_ns if has_outage else max(span.start_ns, span.limit_ns - RATE_NS)
+        span = replace(span, start_ns=min(span.marked_ns, latest_ns))
     bins = RATE_NS // BIN_NS
     known = max(0, span.limit_ns - span.start_ns) // BIN_NS
     if known < bins:
@@ -152,7 +158,8 @@ def _recovery(successes: Seen, span: Span, before: float, begin_ns: int, end_ns:
     full = before * BIN_NS
     rates = np.convolve(np.minimum(counts, full), np.ones(bins), "valid") / (full * bins)
     back = np.flatnonzero(rates >= BACK_SHARE)
-    if end_ns - begin_ns >= RATE_NS and (span.undone_ns is None or begin_ns < span.undone_ns):
+    is_unusual = end_ns - begin_ns >= min(RATE_NS, 2 * max(BIN_NS, usual_ns))
+    if is_unusual and (span.undone_ns is None or begin_ns < span.undone_ns):
         # The outage may come late, as in a rolling upgrade. Good seconds before it are not a recovery.
         back = back[span.start_ns + back * BIN_NS >= begin_ns]
     if len(back) == 0:

@@ -122,3 +122,19 @@ def test_without_a_single_answer_nothing_is_known() -> None:
 def test_good_seconds_before_the_outage_are_no_recovery(span: Span, recovery_s: int) -> None:
     rows = answered(every(S // 1000, (0, 12), (15, 30)))
     assert cost_of(rows, span, rate_before(rows, 5 * S)).recovery_ns == pytest.approx(recovery_s * S, abs=S // 10)
+
+
+@pytest.mark.parametrize(
+    ("usual_s", "gap_s", "recovery_s"), [(0, 0.665, 5.665), (0, 0.15, 0), (0.4, 0.665, 0), (0.8, 1, 6)]
+)
+def test_a_short_late_outage_counts_if_it_is_unusual(usual_s: float, gap_s: float, recovery_s: float) -> None:
+    rows = answered(every(S // 1000, (0, 5), (5 + usual_s, 15), (15 + gap_s, 30)))
+    cost = cost_of(rows, Span(10 * S, 20 * S, 30 * S), rate_before(rows, 10 * S), 10 * S)
+    assert cost.recovery_ns == pytest.approx(recovery_s * S, abs=S // 10)
+
+
+@pytest.mark.parametrize("limit_s", [6, 8, 10.5])
+def test_a_harmless_mark_needs_no_second_after_it(limit_s: float) -> None:
+    rows = answered(every(S // 1000, (0, 11)))
+    span = Span(5 * S, None, round(limit_s * S), marked_ns=10 * S)
+    assert cost_of(rows, span, rate_before(rows, 5 * S), 5 * S).recovery_ns == 0
