@@ -24,7 +24,8 @@ UNCONDITIONAL, CURRENT, STALE = 0, 1, 2
 UNKNOWN_REVISION = -1
 STALE_REVISION = (1 << 31) - 1
 """The largest that ZooKeeper accepts."""
-IDLE, BLOCKED, ACTIVE = 0, 1, 2
+IDLE, BLOCKED, ACTIVE, SKIPPED = 0, 1, 2, 3
+"""SKIPPED: failed while blocked. The row holds back its successor until its predecessor has finished."""
 
 
 class Row(TypedDict):
@@ -38,8 +39,8 @@ class Row(TypedDict):
     condition: Int32
     previous: Int32  # the row that has to finish first; -1: none
     next: Int32  # the row whose ``previous`` this is; -1: none
-    state: Int32  # IDLE, BLOCKED or ACTIVE
-    slot: Int32  # valid unless IDLE
+    state: Int32  # IDLE, BLOCKED, ACTIVE or SKIPPED
+    slot: Int32  # valid while BLOCKED or ACTIVE
 
 
 @bundle
@@ -126,10 +127,17 @@ def answered(script: Script, request: Request, code: int, revision: int) -> int:
 def release(script: Script, lines: Table[Line], requests: Table[Request], slot: int) -> None:
     """A request has finished: queue the one that it blocked on the same connection, which the loop serves next."""
     row = script.rows[requests[slot]["index"]]
-    row["state"] = IDLE
-    if row["next"] < 0 or script.rows[row["next"]]["state"] != BLOCKED:
+    if row["state"] == BLOCKED:
+        row["state"] = SKIPPED
         return
-    successor, connection = int(script.rows[row["next"]]["slot"]), int(requests[slot]["connection"])
+    row["state"] = IDLE
+    following = int(row["next"])
+    while following >= 0 and script.rows[following]["state"] == SKIPPED:
+        script.rows[following]["state"] = IDLE
+        following = int(script.rows[following]["next"])
+    if following < 0 or script.rows[following]["state"] != BLOCKED:
+        return
+    successor, connection = int(script.rows[following]["slot"]), int(requests[slot]["connection"])
     activate(script, requests[successor])
     requests[successor]["connection"] = connection
     send_queues.push(lines, requests, connection, successor)

@@ -46,3 +46,20 @@ def test_writes_to_a_key_follow_each_other(keys: str, data: st.DataObject) -> No
 def test_speed_divides_the_times_and_a_rate_cap_spreads_bursts() -> None:
     arrival = arrivals.listed_arrival(due_offsets_ns(updates("012", [0.0, 0.0, 8.0]), 4.0, 1000))
     assert [arrivals.next_due_ns(arrival, index, 0, 5) for index in range(4)] == [5, 1005, 2_000_000_005, NEVER_NS]
+
+
+@pytest.mark.parametrize("admitted", [3, 4])
+def test_blocked_writes_that_time_out_do_not_release_their_successor(admitted: int) -> None:
+    recording = updates("0000", [0.0] * 4)
+    script = Scripts(recording, "k/").requests(recording.operations())
+    requests, lines = new_table(Request, 4), new_table(Line, 1)
+    lines[:], requests["index"] = -1, range(4)
+    assert [slot for slot in range(admitted) if replay.admit(script, requests[slot], slot, 0)] == [0]
+    replay.release(script, lines, requests, 1)
+    replay.release(script, lines, requests, 2)
+    assert admitted == 4 or not replay.admit(script, requests[3], 3, 0)
+    assert send_queues.pop(lines, requests, 0) == -1
+    replay.answered(script, requests[0], 0, 100)
+    replay.release(script, lines, requests, 0)
+    assert (send_queues.pop(lines, requests, 0), requests[3]["expected"]) == (3, 100)
+    assert script.rows["state"].tolist() == [replay.IDLE] * 3 + [replay.ACTIVE]
