@@ -43,7 +43,7 @@ class Reclaimer:
     """Deletes files for the disk threads."""
 
     def __init__(self) -> None:
-        self._files: queue.Queue[tuple[int, Path] | None] = queue.Queue(FILES_MAX)
+        self._files: queue.Queue[tuple[int, Path, bool] | None] = queue.Queue(FILES_MAX)
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name="disk-reclaim", daemon=True)
 
@@ -58,8 +58,8 @@ class Reclaimer:
             self._files.put(None)
             self._thread.join()
 
-    def delete(self, path: Path) -> None:
-        """Unlink a file if it exists. Raises OSError."""
+    def delete(self, path: Path, sync: bool = True) -> None:
+        """Unlink a file if it exists. ``sync``: make that durable before truncating it. Raises OSError."""
         try:
             fd = os.open(path, os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC)
         except OSError:
@@ -69,22 +69,23 @@ class Reclaimer:
             path.unlink(missing_ok=True)
             with suppress(OSError, queue.Full):
                 if os.fstat(fd).st_size > STEP_BYTES and has_free_space(fd):
-                    self._files.put_nowait((fd, path.parent))
+                    self._files.put_nowait((fd, path.parent, sync))
                     fd = -1
         finally:
             if fd >= 0:
                 os.close(fd)
 
-    def shrink(self, fd: int, folder: Path) -> None:
+    def shrink(self, fd: int, folder: Path, sync: bool = True) -> None:
         """Truncate a file that was unlinked from ``folder``, unless somebody else can read it. Raises OSError."""
-        sync_path(folder)  # Otherwise a power loss could bring the name back, on a truncated file.
+        if sync:
+            sync_path(folder)  # Otherwise a power loss could bring the name back, on a truncated file.
         size = os.fstat(fd).st_size if is_last_reference(fd) else 0
         while size > 0 and has_free_space(fd) and not self._stopping.wait(PAUSE_S):
             size = (size - 1) // STEP_BYTES * STEP_BYTES
             os.ftruncate(fd, size)
 
     def _run(self) -> None:
-        for fd, folder in iter(self._files.get, None):
+        for fd, folder, sync in iter(self._files.get, None):
             with suppress(OSError), open(fd, "rb", buffering=0):  # Closing frees whatever is left.
                 if not self._stopping.is_set():
-                    self.shrink(fd, folder)
+                    self.shrink(fd, folder, sync)

@@ -1,6 +1,7 @@
 """Deleted files are freed in steps, but never under somebody who can still read them."""
 
 import os
+import threading
 from pathlib import Path
 
 import pytest
@@ -56,3 +57,16 @@ def test_a_nearly_full_disk_gets_its_space_back_at_once(tmp_path: Path, monkeypa
     monkeypatch.setattr(reclaim, "FREE_BYTES_MIN", 1 << 62)
     Reclaimer().delete(large_file(tmp_path / "file"))
     assert (list(tmp_path.iterdir()), open_files(tmp_path)) == ([], 0)
+
+
+@pytest.mark.parametrize("sync", [False, True])
+def test_the_folder_is_synced_only_with_fsync_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sync: bool) -> None:
+    synced: list[Path] = []
+    reclaimer, shrinking = Reclaimer(), threading.Event()
+    monkeypatch.setattr(reclaim, "sync_path", synced.append)
+    monkeypatch.setattr(reclaim, "is_last_reference", lambda _: shrinking.set())
+    reclaimer.delete(large_file(tmp_path / "file"), sync)
+    reclaimer.start()
+    assert shrinking.wait(60)
+    reclaimer.stop()
+    assert synced == ([tmp_path] if sync else [])
