@@ -44,7 +44,7 @@ def answer_of(steps: Sequence[Step], procedure: Procedure, finished: bool = True
     last = steps[-1]
     if not last.counts and (last.confirms or high is None or search.is_machine_busy(steps)):
         return Answer(low, None, BUSY, last)
-    rough = not (last.confirms and last.passed)
+    rough = not last.confirmed
     if last.confirms:
         low = last.nodes if last.passed else 0
     if not low and high is None:
@@ -77,9 +77,9 @@ def _fits(step: Step) -> bool:
 def _limited_by_space(step: Step, procedure: Procedure) -> Answer:
     """The range up to the size at which ``step`` projects the scarcest space to be full."""
     name, space = min(step.space.items(), key=lambda item: item[1].full_at_nodes)
-    low = step.nodes if step.confirms else min(step.nodes, search.ceiling(step, procedure))
+    low = step.nodes if step.confirmed else min(step.nodes, search.ceiling(step, procedure))
     high = max(search.rounded(space.full_at_nodes), low)
-    return Answer(low, high, name, step, projected=True, rough=not step.confirms)
+    return Answer(low, high, name, step, projected=True, rough=not step.confirmed)
 
 
 @dataclass(frozen=True)

@@ -66,6 +66,8 @@ class Step:
     major_faults: int = 0
     """Pages that the store had to read back from the disk."""
     compactions: int = 0
+    lacks_compaction: bool = False
+    """Whether this is a confirmation whose compaction did not succeed."""
     added_nodes: int = 0
     fill_s: float = 0.0
     measured_s: float = 0.0
@@ -76,6 +78,11 @@ class Step:
     def passed(self) -> bool:
         """Whether every service level was kept."""
         return not self.fatal and bool(self.levels) and all(level.kept for level in self.levels.values())
+
+    @property
+    def confirmed(self) -> bool:
+        """Whether this is a confirmation that passed, including its compaction."""
+        return self.confirms and self.passed and not self.lacks_compaction
 
     @property
     def counts(self) -> bool:

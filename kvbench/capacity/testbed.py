@@ -10,6 +10,7 @@ from kvbench.capacity.meters import LoadMeter, SpaceMeter, free_bytes
 from kvbench.capacity.search import Procedure, StepPlan
 from kvbench.capacity.steps import CRASH, MEMORY, QUOTA, STALL, Level, Space, Step
 from kvbench.capacity.traffic import history_growth
+from kvbench.client.dispatch import ETCD
 from kvbench.control.growing import GrowingEngine
 from kvbench.control.service_levels import MINUTE_S
 from kvbench.load.plan import Phase
@@ -93,6 +94,7 @@ class Testbed:
             slowest_sync_s=load.slowest_sync_s(),
             major_faults=load.major_faults(),
             compactions=engine.compactions - compactions,
+            lacks_compaction=plan.confirms and engine.store.protocol == ETCD and engine.compactions == compactions,
             added_nodes=added,
             fill_s=round(fill_s, 1),
             measured_s=round(measured_s, 1),

@@ -142,6 +142,8 @@ def conditions(result: Result) -> str:
 
 def outcome(step: Step) -> str:
     """Whether a step passed, or why not."""
+    if step.passed and step.lacks_compaction:
+        return "not confirmed: the compaction failed"
     if step.passed:
         return "confirmed" if step.confirms else "passed"
     if not step.counts:

@@ -104,3 +104,10 @@ def test_a_rough_answer_below_a_failure_must_fit_too() -> None:
 def test_a_crash_above_the_range_is_mentioned() -> None:
     search = searched(lambda plan: replace(store(500)(plan), fatal="crash" if plan.nodes == 1000 else ""))
     assert search.answer.limit == "service level" and "a member crashed at 1,000 nodes" in text.sentence(search)
+
+
+@pytest.mark.parametrize("space", [{}, {"quota": Space(1, 2, 3000)}])
+def test_a_confirmation_without_its_compaction_leaves_the_answer_rough(space: dict[str, Space]) -> None:
+    search = searched(lambda plan: replace(store(7000)(plan), space=space, lacks_compaction=plan.confirms))
+    assert search.answer.rough and search.answer.low == search.steps[-1].nodes
+    assert text.outcome(search.steps[-1]) == "not confirmed: the compaction failed"
