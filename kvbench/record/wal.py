@@ -20,6 +20,9 @@ SEGMENT_NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = range(1, 6)
 NORMAL_ENTRY = 0
 LENGTH_BYTES, SECTOR_BYTES = 8, 512
+SIZE_MASK = (1 << 56) - 1
+RECORD_HEADER = re.compile(rb"\x08[\x01-\x05]\x10[\x80-\xff]{0,4}[\x00-\x7f]\x1a([\x80-\xff]{0,4}[\x01-\x7f])")
+"""A record's type, its checksum and, in the group, the size of its data as a varint."""
 VERSIONS = "kvbench reads the logs of etcd 3.4 to 3.7"
 
 
@@ -72,7 +75,7 @@ def _records(segment: Path, is_last: bool, notes: list[str]) -> Iterator[tuple[i
     offset = crc = 0
     while length := int.from_bytes(content[offset : offset + LENGTH_BYTES], "little"):
         start = offset + LENGTH_BYTES
-        end = start + (length & ((1 << 56) - 1))
+        end = start + (length & SIZE_MASK)
         try:
             record = WalRecord.FromString(content[start:end])
         except DecodeError:
@@ -87,7 +90,7 @@ def _records(segment: Path, is_last: bool, notes: list[str]) -> Iterator[tuple[i
     rest = len(content[offset:].rstrip(b"\0"))
     if not rest:
         return
-    if not is_last or (length and not _is_torn(content, start, end)):
+    if not is_last or not _is_torn(content, offset, length):
         raise ConfigError(f"{segment} is damaged at byte {offset:,}: copy it again, or use another member's log")
     notes.append(f"{segment.name} has a torn write at byte {offset:,}; the last {rest:,} bytes were ignored")
 
@@ -103,8 +106,24 @@ def _read_segment(segment: Path) -> bytes:
         return file.read()
 
 
-def _is_torn(content: bytes, start: int, end: int) -> bool:
-    """Whether a record is cut off, or has a sector that was never written."""
+def _is_valid_length(content: bytes, start: int, length: int) -> bool:
+    """Whether a frame's length agrees with its padding and, if that was written, with its record's header."""
+    size = length & SIZE_MASK
+    padding = -size % LENGTH_BYTES
+    if start % LENGTH_BYTES or length >> 56 != (0x80 | padding if padding else 0):
+        return False
+    header = RECORD_HEADER.match(content, start)
+    return not header or size == len(header[0]) + sum((byte & 0x7F) << 7 * at for at, byte in enumerate(header[1]))
+
+
+def _is_torn(content: bytes, offset: int, length: int) -> bool:
+    """Whether the frame at ``offset`` is cut off, or has a sector that was never written."""
+    start = offset + LENGTH_BYTES
+    end = start + (length & SIZE_MASK)
+    if not length:
+        return not any(content[offset : offset - offset % SECTOR_BYTES + SECTOR_BYTES])
+    if not _is_valid_length(content, start, length):
+        return not content[start:].rstrip(b"\0")  # The length itself may be cut off.
     if end > len(content):
         return True
     bounds = [start, *range(start - start % SECTOR_BYTES + SECTOR_BYTES, end, SECTOR_BYTES), end]
