@@ -99,8 +99,8 @@ def governor() -> Finding:
     return Finding("CPU governor", WARN, seen, remedy)
 
 
-def steal_and_load(seconds: float = 0.5) -> Finding:
-    """CPU time taken by the hypervisor and used by others, over a moment in which kvbench does nothing."""
+def cpu_shares(seconds: float = 0.5) -> tuple[float, float]:
+    """Shares of CPU time taken by the hypervisor and used by others, over a moment in which kvbench does nothing."""
     before = psutil.cpu_times()
     time.sleep(seconds)
     after = psutil.cpu_times()
@@ -108,6 +108,12 @@ def steal_and_load(seconds: float = 0.5) -> Finding:
     total = max(sum(grown[name] for name in grown if not name.startswith("guest")), 1e-9)
     steal = max(grown.get("steal", 0.0) / total, machine.steal_share())
     busy = 1.0 - (grown["idle"] + grown.get("iowait", 0.0)) / total
+    return steal, busy
+
+
+def steal_and_load() -> Finding:
+    """Whether anything else competes for the cores."""
+    steal, busy = cpu_shares()
     seen = f"steal {100 * steal:.1f} %, others use {100 * busy:.0f} % of the cores"
     if steal > STEAL_BAD:
         return Finding("steal and load", BAD, seen, "the hypervisor gives this machine's cores away: use another one")
@@ -256,11 +262,12 @@ def fit_for_etcd(folder: Path) -> Finding:
     if machine.file_system(folder).kind in MEMORY_FILE_SYSTEMS or quantile(times_us, 0.5) < SYNC_TOO_FAST_US:
         return Finding(ETCD_FITNESS, WARN, f"Unknown: syncs in {folder} are too fast to reach a disk.", other_disk)
     count = len(os.sched_getaffinity(0))
-    return etcd_verdict(times_us, min(count, cgroups.limits().cores or count), machine.memory().total_bytes)
+    _, busy = cpu_shares()
+    return etcd_verdict(times_us, min(count, cgroups.limits().cores or count), machine.memory().total_bytes, busy)
 
 
-def etcd_verdict(times_us: Sequence[float], core_count: float, memory_bytes: int) -> Finding:
-    """The same, from measured sync times."""
+def etcd_verdict(times_us: Sequence[float], core_count: float, memory_bytes: int, busy: float = 0.0) -> Finding:
+    """The same, from measured sync times and the share of the cores that other processes use."""
     p99_ms, limit_ms = quantile(times_us, 0.99) / 1e3, etcd_hardware.SYNC_P99_MS_MAX
     present = etcd_hardware.Hardware(core_count, memory_bytes / 1e9, 1e6 * len(times_us) / sum(times_us))
     disk = (
@@ -269,7 +276,10 @@ def etcd_verdict(times_us: Sequence[float], core_count: float, memory_bytes: int
         " under heavy load)."
     )
     if p99_ms >= limit_ms or present.syncs_s < etcd_hardware.SYNCS_S_MIN:
-        remedy = "give etcd an SSD that nothing else writes to; busy cores also delay syncs, so test on an idle machine"
+        remedy = "give etcd an SSD that nothing else writes to"
+        if busy > BUSY_WARN:
+            seen = f"No: other processes use {100 * busy:.0f} % of the cores, which can delay syncs; {disk}"
+            return Finding(ETCD_FITNESS, BAD, seen, f"stop them and test again; if it is still No, {remedy}")
         return Finding(ETCD_FITNESS, BAD, f"No: {disk}", remedy)
     met, lacking = etcd_hardware.largest_size(present)
     has = f"{core_count:g} core{'' if core_count == 1 else 's'} and {present.memory_gb:.1f} GB of memory"

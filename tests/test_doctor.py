@@ -112,3 +112,8 @@ def test_the_table_names_every_line(tmp_path: Path, capsys: pytest.CaptureFixtur
 def test_whether_a_machine_is_good_enough_for_etcd(times_us: list[float], cores: int, state: str, text: str) -> None:
     finding = doctor.etcd_verdict(times_us, cores, 64 << 30)
     assert finding.state == state and text in finding.seen
+
+
+def test_a_no_on_a_busy_machine_starts_with_the_cores() -> None:
+    assert doctor.etcd_verdict([12_000.0], 4, 64 << 30, busy=0.9).seen.startswith("No: other processes use 90 %")
+    assert doctor.etcd_verdict([500.0], 4, 64 << 30, busy=0.9).state == OK

@@ -21,7 +21,7 @@ class SchedulerName(click.Choice):  # type: ignore[type-arg]  # Before click 8.2
         return value if value.startswith("kubernetes?") else str(super().convert(value, param, ctx))
 
 
-@click.group(cls=SectionedGroup, context_settings=CONTEXT)
+@click.group(cls=SectionedGroup, context_settings=CONTEXT, options_metavar="[--help] [--version]")
 @click.option(
     "--version", is_flag=True, is_eager=True, expose_value=False, callback=show_version, help="Show the version."
 )

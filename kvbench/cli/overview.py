@@ -14,25 +14,22 @@ SECTIONS = {
     "Prepare and clean up": ("list", "record", "servers", "doctor", "calibrate", "clean"),
     "The built-in store": ("serve", "snapshot"),
 }
-EXIT_CODES = (
-    "Exit codes: 0 success, 1 regressed (gate), 2 bad configuration, 3 target failed, 4 invalid run, 5 inconclusive"
-    " (gate), 70 a bug in kvbench, 130 interrupted."
-)
 
 
 class SectionedGroup(click.Group):
-    """Lists its commands by purpose."""
+    """Lists its commands by purpose, on one screen: its two options appear only in the usage line."""
 
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, self.commands))
+        formatter.write_paragraph()
         for title, names in SECTIONS.items():
-            with formatter.section(title):
+            formatter.write_heading(title)
+            with formatter.indentation():
                 formatter.write_dl([(name.ljust(width), self.commands[name].get_short_help_str()) for name in names])
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         formatter.write_paragraph()
-        formatter.write_text(EXIT_CODES)
-        formatter.write(f"The manual's pages are in {MANUAL}\n")
+        formatter.write(f"Manual and exit codes: {MANUAL}\n")
 
 
 def show_version(context: click.Context, _: click.Parameter, is_wanted: bool) -> None:

@@ -21,6 +21,7 @@ from kvbench.sched.scheduler import KERNELS
 from kvbench.sched.what_if import Answer, Occupancy, Question, answer
 
 ROWS = ("nodes", "empty except for DaemonSets", "running pods", "pending pods", "CPU requested", "memory requested")
+NAMED_NODES_MAX = 20
 
 
 def what_if_command(
@@ -67,6 +68,10 @@ def _lines(dump: ClusterDump, question: Question, found: Answer, fit: str) -> It
         scoring = "MostAllocated" if dump.options.most_allocated else "LeastAllocated"
         now, after = (state.nodes - state.empty_nodes for state in (found.before, found.after))
         yield f"Placed from scratch with {scoring}, the pods use {after:,} of the nodes (now: {now:,})."
+        if found.freed_nodes:
+            more = len(found.freed_nodes) - NAMED_NODES_MAX
+            rest = f" and {more:,} more (--json lists all)" if more > 0 else ""
+            yield f"Freed nodes: {', '.join(found.freed_nodes[:NAMED_NODES_MAX])}{rest}."
     if found.before.pending:
         placed = sum(not each.node and each.name in found.moved for each in dump.pods)
         yield f"Pending pods that fit: {placed:,} of {found.before.pending:,}."

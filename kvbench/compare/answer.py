@@ -89,6 +89,14 @@ def failure_notes(comparison: Comparison, names: Sequence[str], phase: str) -> l
     return [f"Requests failed: {listed(failing)}."] if failing else []
 
 
+def percentile_notes(comparison: Comparison) -> list[str]:
+    """A warning if so many requests failed that the percentiles may hide the slowest ones."""
+    counts = (metrics.failures_of([run]) for side in comparison.sides for run in side.runs)
+    if any(failed > FAILED_SHARE_NAMED * total for failed, total in counts):
+        return ["Percentiles cover successes only; failed requests may have taken much longer."]
+    return []
+
+
 def _of_valid(comparison: Comparison, called: Sequence[str], subject: Subject) -> Answer:
     of_faults = _of_faults(comparison, called, subject)
     if of_faults is not None:

@@ -11,6 +11,7 @@ from kvbench.compare import numbers
 from kvbench.compare.comparison import Comparison, Side
 from kvbench.compare.metrics import Metric, Run
 from kvbench.stats.outages import BACK_SHARE, STEP_NS
+from kvbench.stats.verdict import SERVER_BOUND
 
 WRITES = ("put", "insert", "delete", "cas", "txn", "read_modify_write")
 READS = ("get", "get_serializable", "range")
@@ -149,6 +150,12 @@ def sentences(comparison: Comparison) -> list[str]:
             said += f", {_failed(each)}{_late(each)}{_lost(each.side)}{_outcome(each)}"
             found.append(f"{each.side.name}, {each.title}: {said}" + (f" ({noted})" if noted else ""))
     return found
+
+
+def verdict_caveat(run: Mapping[str, Any]) -> str:
+    """A clause for after the verdict's reason: an outage makes a run server-bound at any rate."""
+    applies = run.get("faults") and run["verdict"] == SERVER_BOUND
+    return "; in a run with a fault, this does not measure the server's capacity" if applies else ""
 
 
 def _own_clients(each: Met) -> str:

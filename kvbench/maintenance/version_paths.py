@@ -9,7 +9,7 @@ from kvbench.targets.found import FoundServer, find_all
 from kvbench.targets.raft import built_in
 from kvbench.targets.running import TargetError
 from kvbench.targets.servers import INSTALLABLE, install_remedy
-from kvbench.targets.versions import is_version, minor_version, version_key
+from kvbench.targets.versions import is_version, matches_version, minor_version, version_key
 
 NEWEST, NEXT, PREVIOUS = "newest", "next", "previous"
 ETCD_UPGRADES_FROM = {(3, 6): "3.5.26", (3, 7): "3.6.11"}
@@ -86,7 +86,7 @@ def _minors_between(old: str, new: str) -> list[str]:
 def _resolve(kind: str, version: str) -> FoundServer:
     """A minor version stands for its newest installed release."""
     for server in _installed(kind):
-        if f"{server.version}.".startswith(f"{version}."):
+        if matches_version(server.version, version):
             return server
     found = ", ".join(dict.fromkeys(server.version for server in _installed(kind)))
     known = [each for each in INSTALLABLE[kind] if each.startswith(f"{version}.")]

@@ -6,7 +6,10 @@ from kvbench.targets.spec import OPTIONS, TargetSpec
 DEFAULT = TargetSpec("etcd")
 SCOPES = {"local": "started", "existing": "existing", "both": "started or existing"}
 DESCRIPTIONS = {
-    "version": ("the newest installed", "Full version, such as `3.6.16`; see `kvbench servers list`."),
+    "version": (
+        "the newest installed",
+        "Such as `3.6.16`; see `kvbench servers list`. For etcd and ZooKeeper, `3.6` means the newest installed 3.6.x.",
+    ),
     "members": (f"`{DEFAULT.members}`", "Cluster size: 1, 3 or 5."),
     "snapshots": (f"`{DEFAULT.snapshots}`", "`on`, `off`, or the number of writes between snapshots."),
     "fsync": ("`on`", "Whether writes are synced to disk: `on` or `off`."),

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from kvbench.artifact.schema import VERSION
-from kvbench.compare import fault_costs, ratio_text
-from kvbench.compare.answer import Answer, answer
+from kvbench.compare import fault_costs, numbers, ratio_text
+from kvbench.compare.answer import Answer, answer, percentile_notes
 from kvbench.compare.folders import invalid_notes
 from kvbench.compare.history import history_of
 from kvbench.compare.warnings import warnings_of, where
@@ -19,6 +19,8 @@ from kvbench.report.views import ReportView, changed
 SENTENCES_MAX = 12
 """Of more comparisons the charts say the same in less room."""
 WARNING_LETTERS_MAX = 300
+OTHER_CPU_SHARE_MAX = 0.2
+"""If other processes took more, the page says so next to the answer, not only among the caveats."""
 NOTHING = "No measured phase was reached, so there is nothing to show."
 SHORT = {
     "pods-over-time": "Pods over time", "node-use": "Nodes",
@@ -35,16 +37,25 @@ def page_of(view: ReportView) -> Page:
     found = answer(view.comparison, names) if names else Answer(NOTHING)
     settings = changed(view.manifest)
     cut_off = f"Some runs did not finish: {', '.join(view.unfinished)}. The numbers cover only the part that ran."
+    caveats = (found.sure, *percentile_notes(view.comparison), f"Set for this run: {settings}." if settings else "")
     page = Page(
         title=title_of(view),
         question=view.question or title_of(view),
         answer=found.text,
-        sure=" ".join(filter(None, (found.sure, f"Set for this run: {settings}." if settings else ""))),
+        sure=" ".join(filter(None, caveats)),
         about=" · ".join(filter(None, (f"workload {view.workload}", facts.dates_of(view)))),
         sections=tuple(sections_of(view)),
-        notes=(*invalid_notes(view.stored), *((cut_off,) if view.unfinished else ())),
+        notes=(*invalid_notes(view.stored), *((cut_off,) if view.unfinished else ()), *_busy_machine_notes(view)),
     )
     return with_verdicts(page, view.stored)
+
+
+def _busy_machine_notes(view: ReportView) -> list[str]:
+    shares = [run["machine"]["other_cpu_share"] or 0.0 for side in view.comparison.sides for run in side.runs]
+    if max(shares, default=0.0) <= OTHER_CPU_SHARE_MAX:
+        return []
+    share = ("up to " if len(shares) > 1 else "") + numbers.percent(max(shares))
+    return [f"Other processes took {share} of the CPU. Run again on an idle machine before you quote these figures."]
 
 
 def title_of(view: ReportView) -> str:

@@ -16,7 +16,7 @@ VERDICTS = {
     "server-bound": "The server was the limit",
     "generator-bound": "kvbench was the limit",
     "scheduler-bound": "The scheduler was the limit",
-    "paced": "The schedule was the limit",
+    "paced": "Both the server and kvbench kept the rate you set, so neither was the limit",
     "unknown": "The limit is unknown",
 }
 FIGURES = (
@@ -105,8 +105,8 @@ def each_run(view: ReportView) -> Table | None:
     return Table(
         columns,
         tuple(row if has_runs else (row[0], *row[2:]) for row in rows),
-        "Percentiles are of response time: from when a request was due until its answer came. Throughput counts "
-        "successes only. “?” marks a percentile with fewer than 20 values beyond it.",
+        "Percentiles are of response time: from when a request was due until its answer came. Throughput, "
+        "percentiles and max cover successes only. “?” marks a percentile with fewer than 20 values beyond it.",
     )
 
 
@@ -274,6 +274,6 @@ def _limit(view: ReportView, alike: list[tuple[TargetView, RunView, PhaseView]])
         target.place,
         ", ".join(filter(None, parts)),
         tuple(facts),
-        f"{VERDICTS.get(verdict, verdict)} ({verdict}): {reason}.",
+        f"{VERDICTS.get(verdict, verdict)} ({verdict}): {reason}{fault_costs.verdict_caveat(entries[0])}.",
         is_alarming=verdict in ("generator-bound", "unknown"),
     )

@@ -11,7 +11,10 @@ from kvbench.compare import fault_costs, numbers
 from kvbench.compare.comparison import Comparison
 
 COLUMNS = ("unavailable", "recovery", "goodput", "failed", "unknown outcome", "its clients", "others")
-"""The last two: time without success for clients of the members that were broken, and for all others."""
+LEGEND = (
+    '"unavailable" is the longest gap between successes; "its clients" is that gap for the clients of the affected'
+    ' members, and "others" for the rest.'
+)
 
 
 def tables(comparison: Comparison) -> Iterator[Table]:
@@ -31,6 +34,11 @@ def tables(comparison: Comparison) -> Iterator[Table]:
         for each in rows:
             table.add_row(Text(each.side.name), Text(each.title), each.operation, *cells(each))
         yield table
+
+
+def legend(comparison: Comparison) -> list[str]:
+    """What the columns mean, if there is a table."""
+    return [LEGEND] if any(list(fault_costs.met(comparison, phase)) for phase in comparison.phases) else []
 
 
 def cells(each: fault_costs.Met) -> Iterator[str]:

@@ -9,6 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from kvbench.compare import fault_costs, metrics, ratio_text
+from kvbench.compare.answer import percentile_notes
 from kvbench.compare.comparison import Comparison, Figure, Side, of_summary
 from kvbench.compare.warnings import warnings_of, where
 from kvbench.kubernetes import phase_text
@@ -103,7 +104,7 @@ def _fits(table: Table, longest_name: int, console: Console) -> bool:
 def limits(comparison: Comparison) -> list[str]:
     """One sentence per target and phase about what limited it, from its last repeat."""
     return [
-        f"{side.name}, {phase}: {last['verdict']}: {last['verdict_reason']}"
+        f"{side.name}, {phase}: {last['verdict']}: {last['verdict_reason']}{fault_costs.verdict_caveat(last)}"
         for phase in comparison.phases
         for side in comparison.sides
         for last in list(side.of_phase(phase).values())[-1:]
@@ -129,17 +130,19 @@ def warnings(comparison: Comparison) -> list[str]:
 
 
 def show(summary: Mapping[str, Any], console: Console) -> None:
-    """Print tables, limits, ratios, knees and warnings."""
+    """Print tables, limits, ratios, knees and warnings, and last what each fault cost."""
     comparison = of_summary(summary)
     for table in tables(str(summary["workload"]), comparison, console):
         console.print(table)
     for table in (*scheduling.tables(comparison), *outages.tables(comparison)):
         console.print(table)
-    said = (
-        checks, scheduling.lines, phase_text.lines, limits, ratio_text.sentences, ratio_text.knees, fault_costs.rules,
-        fault_costs.sentences,
+    sections = (
+        outages.legend, percentile_notes, checks, scheduling.lines, phase_text.lines, limits, ratio_text.sentences,
+        ratio_text.knees, fault_costs.rules,
     )  # fmt: skip
-    for line in (line for lines in said for line in lines(comparison)):
+    lines = [line for section in sections for line in section(comparison)]
+    lines += [f"warning: {line}" for line in warnings(comparison)]
+    if answers := fault_costs.sentences(comparison):
+        lines += ["", *answers]
+    for line in lines:
         console.print(line, highlight=False, markup=False, soft_wrap=True)
-    for line in warnings(comparison):
-        console.print(f"warning: {line}", highlight=False, markup=False, soft_wrap=True)

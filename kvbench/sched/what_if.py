@@ -78,6 +78,8 @@ class Answer:
     """Pods that failed with their node or were evicted, and that nothing replaces."""
     evicted: int = 0
     fit: Fit | None = None
+    freed_nodes: list[str] = field(default_factory=list)
+    """Working nodes that are left with nothing but per-node pods, and had others before."""
 
 
 def answer(nodes: Sequence[Node], pods: Sequence[ClusterPod], options: Options, question: Question) -> Answer:
@@ -112,6 +114,9 @@ def answer(nodes: Sequence[Node], pods: Sequence[ClusterPod], options: Options, 
             found.lost.append(pod.name)
         elif node != homes[number]:
             found.moved[pod.name] = scheduler.nodes[node].name
+    movable = np.flatnonzero([not each.per_node for each in pods])
+    emptied = np.setdiff1d(homes[movable], scheduler.node_of[movable])
+    found.freed_nodes = sorted({scheduler.nodes[node].name for node in emptied if node >= 0} - question.failed)
     if question.fit:
         found.fit = _fill(scheduler, np.arange(len(pods), len(spec_of)))
     return found

@@ -23,7 +23,7 @@ from kvbench.targets.found import PROGRAMS, FoundServer, find_all, version_in
 from kvbench.targets.running import TargetError
 from kvbench.targets.settings import settings_table
 from kvbench.targets.sources import conda, debian, golang, kubernetes, maven, wheel
-from kvbench.targets.versions import has_unsafe_no_fsync, is_version, minor_version, version_key
+from kvbench.targets.versions import has_unsafe_no_fsync, is_version, matches_version, minor_version, version_key
 
 Installer = Callable[[str, Path, Path, Progress], None]
 """Takes version, product folder, scratch folder, progress."""
@@ -69,20 +69,21 @@ def default_version(kind: str) -> str:
 
 
 def find_server(kind: str, version: str = "") -> FoundServer:
-    """The server of ``kind`` to start: ``version``, or the newest found when that is empty.
+    """The server of ``kind`` to start: the newest found that matches ``version`` (3.5.35, 3.5, or empty for any).
 
     Raises TargetError that says how to get it when this machine has none.
     """
     found = find_all(kind)
     if version:
-        exact = next((server for server in found if server.version == version), None)
-        if exact is not None:
-            return exact
+        newest = next((server for server in found if matches_version(server.version, version)), None)
+        if newest is not None:
+            return newest
+        releases = (each for each in INSTALLABLE.get(kind, ()) if matches_version(each, version))
         _require_runnable_cache(kind)
         have = ", ".join(dict.fromkeys(server.version for server in found))
         raise TargetError(
             f"{kind} {version} is not on this machine ({f'found: {have}' if have else 'none found'})",
-            install_remedy(kind, version),
+            install_remedy(kind, version if is_version(version) else next(releases, f"{version}.0")),
         )
     if not found:
         _require_runnable_cache(kind)

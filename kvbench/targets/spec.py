@@ -326,7 +326,8 @@ def _check_own(spec: TargetSpec, seen: set[str]) -> None:
 
 def _version(spec: TargetSpec, value: str) -> TargetSpec:
     version = value.removeprefix("v")
-    if not re.match(r"^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$", version):
+    is_minor = spec.kind in EXTERNAL_STORES and re.fullmatch(r"\d+\.\d+", version)
+    if not is_minor and not re.match(r"^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$", version):
         raise TargetSpecError(f"version={value} is not a full version", "give three numbers, such as version=3.7.3")
     return replace(spec, version=version)
 

@@ -22,6 +22,11 @@ def is_version(text: str) -> bool:
     return _NUMBERS.match(text) is not None
 
 
+def matches_version(version: str, wanted: str) -> bool:
+    """Whether ``version`` is ``wanted``, or a release of it if that is a minor version such as 3.5."""
+    return f"{version}.".startswith(f"{wanted}.")
+
+
 def minor_version(version: str) -> tuple[int, int]:
     """(major, minor)."""
     return version_key(version)[:2]

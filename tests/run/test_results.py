@@ -10,6 +10,7 @@ from rich.console import Console
 from kvbench.compare.comparison import of_summary
 from kvbench.run import results
 from tests.compare.entries import entry, with_p99
+from tests.compare.test_fault_costs import cost, met
 
 
 def shown(entries: list[dict[str, Any]], width: int = 160) -> str:
@@ -106,3 +107,10 @@ def test_each_target_is_compared_with_the_first_and_nothing_answered_gets_dashes
 
 def test_markup_in_a_name_stays_text() -> None:
     assert "[red]etcd[/red] (1.2.3)" in shown([entry("[red]etcd[/red]", 1, 5.0)])
+
+
+def test_a_fault_run_ends_with_its_answer() -> None:
+    text = shown([met("etcd", 1, cost(1.4, 12))])
+    assert "leader killed: 1.40 s without writes" in text.splitlines()[-1]
+    for note in ("does not measure the server's capacity", '"its clients" is'):
+        assert note in text and note not in shown([entry("etcd", 1, 1000.0)])

@@ -88,7 +88,9 @@ def test_evicted_pods_are_placed_again(ask: Ask) -> None:
 
 def test_most_allocated_frees_nodes(ask: Ask) -> None:
     assert ask(cluster(), "--repack")["after"]["empty_nodes"] == 0
-    assert ask(cluster(), "--repack", "--set", "scheduler.scoring=most-allocated")["after"]["empty_nodes"] == 2
+    packed = ask(cluster(), "--repack", "--set", "scheduler.scoring=most-allocated")
+    assert packed["after"]["empty_nodes"] == len(packed["freed_nodes"]) == 2
+    assert set(packed["freed_nodes"]).isdisjoint(packed["moved"].values())
 
 
 def test_requests_include_sidecars_init_containers_and_overhead() -> None:

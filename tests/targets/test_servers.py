@@ -59,6 +59,7 @@ def test_what_is_found_says_its_own_version(newest_etcd: FoundServer, newest_zoo
 def test_the_one_on_path_is_found(script: Script, empty_cache: Path) -> None:
     path = script("etcd", 'echo "etcd Version: 98.0.0"')
     assert servers.find_server("etcd", "98.0.0") == FoundServer("etcd", "98.0.0", "PATH", (path,))
+    assert servers.find_server("etcd", "98.0").version == "98.0.0"
 
 
 def test_a_program_that_does_not_say_its_version_is_none(script: Script, empty_cache: Path) -> None:

@@ -73,7 +73,7 @@ def test_texts_that_make_sense(text: str, spec: TargetSpec) -> None:
         ("etcd?snapshots=yes", "snapshots=yes is not valid", "snapshots=10000"),
         ("etcd?snapshots=1", "snapshots=1 is not valid", "from 2"),
         ("etcd?fsync=no", "fsync=no is not valid", "fsync=off"),
-        ("etcd?version=3.7", "version=3.7 is not a full version", "version=3.7.3"),
+        ("etcd?version=3", "version=3 is not a full version", "version=3.7.3"),
         ("etcd?heap=2g", "heap= does not apply to etcd", "quota=8GiB"),
         ("zookeeper?quota=8g", "quota= does not apply to zookeeper", "heap=4g"),
         ("etcd://h?members=3", "members= is for servers that kvbench starts", "etcd?members="),
