@@ -105,9 +105,11 @@ def met(comparison: Comparison, phase: str) -> Iterator[Met]:
 
 def _inherits_outage(fault: Mapping[str, Any], operation: str) -> bool:
     """Never true for a mark, which may be announced late."""
+    if not fault.get("fault"):
+        return False
     cost = fault["operations"][operation]
     earlier_s = fault.get("at_s", 0.0) - cost["unavailable_from_s"]
-    return bool(fault.get("fault") and earlier_s > INHERITED_FROM_S + cost["unavailable_before_s"])
+    return bool(earlier_s > INHERITED_FROM_S + cost["unavailable_before_s"])
 
 
 def _unavailable_s(fault: Mapping[str, Any]) -> float:
