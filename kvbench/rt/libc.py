@@ -72,6 +72,7 @@ _c_write = _declare("write", _I64, _I32, _PTR, _SIZE)
 _c_pread = _declare("pread", _I64, _I32, _PTR, _SIZE, _I64)
 _c_pwrite = _declare("pwrite", _I64, _I32, _PTR, _SIZE, _I64)
 _c_fdatasync = _declare("fdatasync", _I32, _I32)
+_c_sync_file_range = _declare("sync_file_range", _I32, _I32, _I64, _I64, _I32)
 _c_madvise = _declare("madvise", _I32, _PTR, _SIZE, _I32)
 _c_clock_nanosleep = _declare("clock_nanosleep", _I32, _I32, _I32, _PTR, _PTR)
 _c_prctl = _declare("prctl", _I32, _I32, _I64, _I64, _I64, _I64)
@@ -185,6 +186,11 @@ def pwrite(a: int, b: int, c: int, d: int) -> int:
 def fdatasync(a: int) -> int:
     """fdatasync(descriptor)."""
     return int(_c_fdatasync(a))
+
+
+def sync_file_range(a: int, b: int, c: int, d: int) -> int:
+    """sync_file_range(descriptor, offset, size, flags)."""
+    return int(_c_sync_file_range(a, b, c, d))
 
 
 def madvise(a: int, b: int, c: int) -> int:
