@@ -1,5 +1,6 @@
 """What holds for all tests."""
 
+import signal
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,9 @@ from hypothesis import settings
 # The same examples in every run, in whichever process a test lands; compiling takes its time.
 settings.register_profile("kvbench", derandomize=True, deadline=None)
 settings.load_profile("kvbench")
+
+# A script's background jobs inherit an ignored SIGINT, and tests of Ctrl-C would wait for their time limit.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 
 HERE = Path(__file__).parent
 PLAIN = tuple(
