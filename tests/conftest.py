@@ -1,5 +1,6 @@
 """What holds for all tests."""
 
+import shutil
 import signal
 from pathlib import Path
 
@@ -32,3 +33,10 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if not item.get_closest_marker("slow") and not any(path in (item.path, *item.path.parents) for path in PLAIN):
             item.add_marker("kernels")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
+    """Remove the servers' data, over 10 GB, if all passed. Removing it after each test would stall others' syncs."""
+    if exitstatus == 0 and not hasattr(session.config, "workerinput"):
+        shutil.rmtree(session.config._tmp_path_factory.getbasetemp(), ignore_errors=True)

@@ -218,7 +218,7 @@ def _usual(each: Met) -> str:
     usual = float(np.median(each.known("unavailable_before_s")))
     if float(np.median(each.known("unavailable_s"))) >= USUAL_MAX * usual:
         return ""
-    return f"up to {numbers.duration(1e9 * usual)} before it, too"
+    return f"longest gap before it: {numbers.duration(1e9 * usual)}"
 
 
 def _failed(each: Met) -> str:

@@ -51,7 +51,7 @@ def test_several_runs_have_a_median_and_a_range() -> None:
 
 def test_what_was_so_before_is_said() -> None:
     (said,) = sentences(met("etcd", 1, cost(0.1, 0, unavailable_before_s=0.08)))
-    assert said.endswith("100 ms without writes, no request failed (up to 80.0 ms before it, too)")
+    assert said.endswith("100 ms without writes, no request failed (longest gap before it: 80.0 ms)")
 
 
 def test_figures_are_the_worst_of_a_phases_faults() -> None:
