@@ -126,7 +126,10 @@ def needs_space(driver: Driver, request: Any) -> bool:
 @given(st.one_of(strategies.txns, strategies.reading_txns, strategies.puts, strategies.deletes, strategies.grants))
 def test_what_reads_and_what_needs_space(driver: Driver, request_: Any) -> None:
     found = kind(driver, request_)
-    assert (found != requests.WRITE) == is_read(request_)
+    if refusal := outcome(naive.check, request_):
+        assert found == refusal
+    else:
+        assert found >= 0 and (found != requests.WRITE) == is_read(request_)
     assert needs_space(driver, request_) == naive.needs_space(request_)
 
 
